@@ -22,8 +22,8 @@ OLDEST := .cache/python-$(firstword $(PYTHONS))/bin/python
 NEWEST := .cache/python-$(lastword $(PYTHONS))/bin/python
 WORKERS := 2
 PYTEST := -m pytest -q -n $(WORKERS) --dist worksteal
-QUICK_AND_LENGTHY := -m 'not slow and not browser and not compare'
-FIXES := tests/search/test_fixes.py
+PLAIN := not browser and not compare
+COSTS := --durations 10
 WITH_RELEASES := tests/releases tests/laws/test_blame.py
 # The tests of a file share their pages.
 IN_BROWSER := --dist loadfile tests/browser
@@ -36,8 +36,8 @@ OTHER_PYTHON := $(shell [ "$$($(PYTHON) -V 2>&1)" = "$$($(BIN)/python -V 2>&1)" 
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: other-python snapshots spawn lengthy newest extras pythons windows
-.PHONY: help demo test suite lint slow platforms deep fixes browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
+.PHONY: other-python snapshots newest extras pythons windows deep
+.PHONY: help demo test suite lint slow oldest tiers browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers clean
 
 help:  ## list these targets
 	@sed -n 's/^\([a-z-]*\):.*  ## /  make \1\t/p' Makefile
@@ -50,7 +50,7 @@ demo: .venv/core.stamp  ## install the package in .venv and run a first simulati
 	@echo "  source $(BIN)/activate"
 	@echo "  paxos-des run 2009 --seed 7"
 
-test: .venv/dev.stamp  ## run the linters, the type checker and the tests
+test: .venv/dev.stamp  ## run the linters, the type checker and the fast tests
 	@$(MAKE) --no-print-directory --jobs 2 lint suite
 
 suite: .venv/dev.stamp
@@ -68,21 +68,31 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 	@$(BIN)/lint-imports
 	@$(BIN)/lint-imports runtime-imports.toml
 
-lengthy: .venv/dev.stamp  ## run the tests that take a second or more, and the commands of the README
-	@echo "lengthy: pytest, on two cores"
-	@$(BIN)/python $(PYTEST) -m 'lengthy and not slow' --ignore $(FIXES) --durations 10
-
-slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
+slow: .venv/slow.stamp  ## run the tests that `make test` skips, except those of `browser` and `oldest`
 	@echo "slow: pytest, on two cores"
-	@$(BIN)/python $(PYTEST) -m slow --ignore $(FIXES) --durations 10
+	@# Hosting searches the heap, which is smaller without the other test files.
+	@$(BIN)/python $(PYTEST) -m slow tests/hosting $(COSTS)
+	@$(BIN)/python $(PYTEST) -m 'slow and $(PLAIN)' --ignore tests/hosting $(COSTS)
 
-platforms: .cache/lowest/made.stamp  ## run the quick tests on the oldest Python, with the lowest versions
-	@echo "platforms: pytest, on the oldest Python with the lowest versions"
+oldest: .cache/lowest/made.stamp  ## test the oldest Python and packages, and compare with earlier releases
+	@echo "oldest: the fast tests, and those that depend on the version of Python"
 	@.cache/lowest/bin/python $(PYTEST)
+	@.cache/lowest/bin/python $(PYTEST) -m 'slow and not extras' tests/pythons
+	@echo "oldest: worker processes, with the start method of macOS and Windows"
+	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) -m 'not extras' $(WITH_WORKERS)
+	@echo "oldest: comparisons with earlier releases"
+	@.cache/lowest/bin/python $(PYTEST) -m compare $(WITH_RELEASES)
 
-spawn: .cache/lowest/made.stamp  ## run the tests of worker processes with the start method of macOS and Windows
-	@echo "spawn: pytest, on the oldest Python with the lowest versions"
-	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY) $(WITH_WORKERS)
+# Names from earlier releases.
+.PHONY: lengthy fixes platforms spawn compare
+lengthy: slow
+fixes: slow
+platforms: oldest
+spawn: oldest
+compare: oldest
+
+tiers: .venv/dev.stamp  ## report tests in the wrong tier; ARGS takes paths and --tiers=update
+	@$(BIN)/python $(PYTEST) -m '$(PLAIN) and not extras' --tiers=report $(ARGS)
 
 newest: $(NEWEST)  ## install the newest Python in .cache, and make .venv with it
 	@$(MAKE) --no-print-directory .venv/made.stamp PYTHON=$(NEWEST)
@@ -91,8 +101,8 @@ extras: .venv/slow.stamp .venv/browser.stamp $(AXE)
 
 BETWEEN := $(filter-out $(firstword $(PYTHONS)) $(lastword $(PYTHONS)),$(PYTHONS))
 pythons: .cache/lowest/made.stamp $(BETWEEN:%=.cache/venv-%/made.stamp)  ## test the Pythons between, and spawn
-	@echo "pythons: the lengthy tests too, with the lowest versions and the start method of macOS and Windows"
-	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY)
+	@echo "pythons: the slow tests too, with the lowest versions and the start method of macOS and Windows"
+	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) -m '$(PLAIN) and not extras'
 	@for version in $(BETWEEN); do \
 	  echo "pythons: pytest, on Python $$version"; \
 	  .cache/venv-$$version/bin/python $(PYTEST) || exit; \
@@ -100,16 +110,6 @@ pythons: .cache/lowest/made.stamp $(BETWEEN:%=.cache/venv-%/made.stamp)  ## test
 
 windows: .venv/dev.stamp  ## test with Python for Windows, under Wine, which has to be installed
 	@bash tests/windows/wine.sh
-
-deep: extras .cache/lowest/made.stamp  ## run the tests that have two sizes at their full size, for hours
-	@echo "deep: pytest -m deep at full size, on two cores"
-	@FULL_SIZE=1 $(BIN)/python $(PYTEST) -m 'deep and not browser and not compare' --durations 10
-	@FULL_SIZE=1 $(BIN)/python $(PYTEST) -m deep $(IN_BROWSER)
-	@FULL_SIZE=1 .cache/lowest/bin/python $(PYTEST) -m 'deep and compare' $(WITH_RELEASES)
-
-fixes: .venv/dev.stamp  ## find each known bug, shrink it, and replay it with the bug fixed
-	@echo "fixes: pytest, on two cores"
-	@$(BIN)/python $(PYTEST) -m '' $(FIXES) --durations 5
 
 browser: .venv/browser.stamp $(AXE)  ## build the website, and test run pages in Chromium, which has to be installed
 	@echo "browser: pytest -m browser, on two cores"
@@ -143,20 +143,19 @@ notebook: .venv/notebooks.stamp  ## run all notebooks and save them as HTML
 	  --output-dir .cache/notebooks notebooks/*.ipynb
 	@echo "notebook: open .cache/notebooks/a-first-tour.html"
 
-nightly: .venv/core.stamp  ## try millions of schedules, which continues where it was stopped; then fuzz-parsers and deep
+nightly: extras  ## try millions of schedules (resumable), fuzz the parsers, and run every test at full size
 	@$(BIN)/paxos-des fuzz duel --seeds 0:2000000 --jobs 2 --out .cache/nightly/duel
 	@$(BIN)/paxos-des fuzz lossy --seeds 0:200000 --strategy random-delays --jobs 2 --out .cache/nightly/lossy
 	@$(MAKE) --no-print-directory fuzz-parsers deep
+
+deep:
+	@FULL_SIZE=1 $(MAKE) --no-print-directory suite slow browser oldest
 
 bench: .venv/bench.stamp  ## measure what users wait for, beside plain SimPy and musil
 	@$(BIN)/python -m experiments.bench.run
 
 fuzz-parsers: .venv/core.stamp  ## give damaged files to each parser, for CPU_SECONDS=60 each
-	@$(BIN)/python -m tests.parser_fuzzing --cpu-seconds $(or $(CPU_SECONDS),60) $(ARGS)
-
-compare: .cache/lowest/made.stamp  ## compare runs, failures and measured times with those of the releases
-	@echo "compare: pytest -m compare, on the oldest Python, on which all releases run"
-	@.cache/lowest/bin/python $(PYTEST) -m compare $(WITH_RELEASES) --durations 5
+	@$(BIN)/python -m tests.common.parser_fuzzing --cpu-seconds $(or $(CPU_SECONDS),60) $(ARGS)
 
 clean:  ## remove .venv and all caches
 	@echo "clean: removing .venv and caches"
@@ -208,8 +207,8 @@ clean:  ## remove .venv and all caches
 .cache/lowest/made.stamp: pyproject.toml | $(OLDEST)
 	@echo "setup: installing the lowest versions that pyproject.toml allows"
 	@$(OLDEST) -m venv --clear $(@D)
-	@$(OLDEST) tests/lowest_versions.py > $(@D)/constraints.txt
-	@$(DOTS) $(@D)/bin/python $(INSTALL) -c $(@D)/constraints.txt -e '.[dev]'
+	@$(OLDEST) tests/common/lowest_versions.py > $(@D)/constraints.txt
+	@$(DOTS) $(@D)/bin/python $(INSTALL) --no-compile -c $(@D)/constraints.txt -e '.[dev]'
 	@touch $@
 
 .cache/venv-%/made.stamp: $(NEEDS) | .cache/python-%/bin/python

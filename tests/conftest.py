@@ -1,5 +1,6 @@
 """Settings of all tests: what Hypothesis does, the order of tests, and what fails each one."""
 
+import atexit
 import gc
 import multiprocessing
 import os
@@ -8,8 +9,10 @@ from functools import lru_cache
 from pathlib import Path
 
 import pytest
+from garbage import no_collections
 from hypothesis import settings
 from sizes import sized
+from tiers import pytest_addoption, pytest_configure  # noqa: F401 - hooks
 
 from paxos_des.errors import SimulatorError
 from paxos_des.report.explanation import watching
@@ -23,25 +26,32 @@ settings.register_profile("tests", PROFILES["ci"], max_examples=100)
 settings.load_profile("tests")
 # With this variable, a pytest that a test starts ignores `--hypothesis-seed`, and prints more.
 os.environ.pop("CI", None)
+# Otherwise NumPy starts a busy thread for each core, in every process that a test starts.
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 
 multiprocessing.set_start_method(os.environ.get("START_METHOD"), force=True)
+if "forkserver" in multiprocessing.get_all_start_methods():  # saves each worker a second
+    multiprocessing.set_forkserver_preload(["paxos_des.search.fuzzing.fuzz", "pytest"])
 # The first number is that of the command line. The others keep old garbage from piling up, because
 # hosting searches all objects.
 gc.set_threshold(50_000, 3, 3)
+atexit.register(gc.freeze)  # saves the last collections, which take seconds
 
 HERE = Path(__file__).parent
 FIRST = HERE / "search" / "failures" / "schedules"
 COLLECTED: list[pytest.Item] = []
-SIZED_FIXTURES = {"few_similar_runs", "few_watched_steps", "no_fresh_process"}
-"""They save work in CI, so `make deep` repeats their tests with all of it."""
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    with no_collections():  # imports make many objects and little garbage
+        return (yield)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     COLLECTED.append(item)
     if "snapshot" in getattr(item, "fixturenames", ()):
         item.add_marker("snapshot")
-    if sized(ci=False, full=True) and SIZED_FIXTURES & {*getattr(item, "fixturenames", ())}:
-        item.add_marker("deep")
 
 
 @pytest.fixture

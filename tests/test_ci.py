@@ -7,6 +7,7 @@ import subprocess
 from argparse import ArgumentParser
 from collections import defaultdict
 
+import pytest
 from pages import ROOT
 
 OPTIONS = ArgumentParser(exit_on_error=False)
@@ -40,6 +41,7 @@ def is_selected(call, path, markers):
     return is_marked and is_in(call.paths or ["tests"]) and not is_in(call.ignore)
 
 
+@pytest.mark.smoke
 def test_a_stage_of_ci_selects_each_collected_test(collected, pytestconfig):
     usual = pytestconfig.getini("addopts")
     calls = [OPTIONS.parse_intermixed_args([*usual, *own]) for own in calls_of_pytest()]

@@ -54,13 +54,13 @@ def ran(name: str) -> Run:
     return simulate(SCENARIOS[name], seed=1, record="trace")
 
 
+@pytest.mark.smoke
 def test_digests_of_shipped_scenarios_stay_the_same() -> None:
     digests = {name: simulate(Scenario.named(name), seed=7).digest for name in Scenario.names()}
 
     assert digests == GOLDEN
 
 
-@pytest.mark.lengthy
 def test_a_run_replays_from_its_schedule_also_over_its_own_seed() -> None:
     for name, scenario in SCENARIOS.items():
         run = ran(name)
@@ -76,7 +76,6 @@ def test_a_run_replays_from_its_schedule_also_over_its_own_seed() -> None:
             assert again.nemesis == run.nemesis, (name, seed)
 
 
-@pytest.mark.lengthy
 def test_what_is_recorded_changes_no_run() -> None:
     for name, scenario in SCENARIOS.items():
         kept = ran(name)
@@ -91,6 +90,7 @@ def test_what_is_recorded_changes_no_run() -> None:
         assert bare.nemesis == kept.nemesis, name
 
 
+@pytest.mark.smoke
 def test_a_saved_trace_has_the_runs_digest_and_is_judged_as_the_run_was(tmp_path: Path) -> None:
     path = tmp_path / "run.jsonl"
     for name in SCENARIOS:
@@ -104,6 +104,7 @@ def test_a_saved_trace_has_the_runs_digest_and_is_judged_as_the_run_was(tmp_path
         assert document["chosen"] == run.stats.chosen, name
 
 
+@pytest.mark.smoke
 def test_a_saved_trace_is_judged_up_to_the_end_of_its_run(tmp_path: Path) -> None:
     """In runs that end before a deadline, because all is answered or a check is violated."""
     path = tmp_path / "run.jsonl"
@@ -172,7 +173,6 @@ GROWTH = (
 """A new message, kind of choice and kind of fault: in which file, what, and before what."""
 
 
-@pytest.mark.lengthy
 def test_another_process_gives_the_same_digests_though_the_package_has_grown(
     tmp_path: Path,
 ) -> None:

@@ -23,6 +23,7 @@ from pages import (
     type_all,
     with_outputs,
 )
+from scenario_keys import FIELDS
 from shell import in_process
 from sizes import sized
 
@@ -34,7 +35,6 @@ from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.scenario.faults import OPTIONS
 from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sweep.plan import PlanFile
-from tests.scenario_keys import FIELDS
 
 pytest_plugins = ["pytester"]
 WITH_EXAMPLES = [name for name, text in DOCS.items() if commands(text) or blocks("python", text)]
@@ -58,8 +58,8 @@ class Base(Node):
         self.reply(request)
 
 
-@pytest.mark.parametrize("pages", ["tables", pytest.param("slow_pages", marks=pytest.mark.slow)])
-@pytest.mark.lengthy
+@pytest.mark.parametrize("pages", ["tables", "slow_pages"])
+@pytest.mark.extras
 def test_generated_pages_are_current(pages: str, tmp_path: Path) -> None:
     # In another process, as other tests define checks, events and mutants.
     code = f"import json, docs.generate; print(json.dumps(dict(docs.generate.{pages}())))"
@@ -167,7 +167,6 @@ def test_the_reference_has_the_help_of_every_command() -> None:
     assert all(f"Usage: paxos-des {name} " in page for name in PROGRAM.commands)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "reference/scenarios.md"])
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
     assert blocks("toml", DOCS[page])
@@ -210,10 +209,9 @@ def test_all_keys_of_a_plan_are_explained() -> None:
     assert keys | {"seed"} == set(PlanFile.__struct_encode_fields__)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.snapshot
 @pytest.mark.parametrize("name", WITH_EXAMPLES)
+@pytest.mark.extras
 def test_a_reader_who_follows_a_page_sees_what_it_shows(name, tmp_path, pytestconfig):
     if "@given" in DOCS[name]:
         (tmp_path / "conftest.py").write_text(CONFTEST, encoding="utf-8")
@@ -257,7 +255,6 @@ def _library_with_a_gap(folder):
     return "fuzz --seeds 0:1 --protocol adapter.py:Server"
 
 
-@pytest.mark.slow
 @pytest.mark.snapshot
 @pytest.mark.parametrize(
     ("name", "prepare"),
@@ -266,6 +263,7 @@ def _library_with_a_gap(folder):
         ("reference/libraries.md", _library_with_a_gap),
     ],
 )
+@pytest.mark.extras
 def test_an_output_that_a_page_shows_without_its_command(name, prepare, tmp_path, pytestconfig):
     _, done = type_all(f"```console\n$ paxos-des {prepare(tmp_path)}\n```\n", tmp_path)
 
@@ -274,8 +272,6 @@ def test_an_output_that_a_page_shows_without_its_command(name, prepare, tmp_path
     assert_current(ROOT / "docs" / name, page, pytestconfig)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
     pytester: pytest.Pytester,
 ) -> None:
@@ -288,7 +284,6 @@ def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
         done.assert_outcomes(passed=4)
 
 
-@pytest.mark.slow
 def test_the_page_about_hypothesis_shows_what_pytest_prints(pytester: pytest.Pytester) -> None:
     tests, *_ = blocks("python", DOCS["hypothesis.md"])
     pytester.makepyfile(tests.replace("assert_histories_agree", "assert_safe"))
@@ -304,7 +299,6 @@ def test_the_page_about_hypothesis_shows_what_pytest_prints(pytester: pytest.Pyt
         assert part in blocks("txt", DOCS["reference/hypothesis.md"])[0]
 
 
-@pytest.mark.slow
 def test_the_first_test_with_hypothesis_fails_without_the_fix(tmp_path: Path) -> None:
     acceptor, test = blocks("python", DOCS["getting-started.md"])
     (tmp_path / "shortcut.py").write_text(acceptor, encoding="utf-8")

@@ -3,7 +3,7 @@
 This is how anybody can test a protocol. It takes seconds; in the deep profile, it takes as long as
 you like:
 
-    python -m pytest tests/test_histories_agree.py --hypothesis-profile paxos-des-deep
+    python -m pytest tests/test_histories_agree.py -m '' --hypothesis-profile paxos-des-deep
 """
 
 from itertools import combinations
@@ -42,7 +42,6 @@ def examples(number: int) -> settings:
     return settings() if is_chosen else settings(max_examples=number)
 
 
-@pytest.mark.lengthy
 @examples(60)
 @given(runs(Scenario.named("duel")))
 def test_histories_agree_in_a_duel(run: Run) -> None:
@@ -50,7 +49,6 @@ def test_histories_agree_in_a_duel(run: Run) -> None:
     assert_safe(run)
 
 
-@pytest.mark.lengthy
 @examples(60)
 @given(runs(STABLE))
 def test_histories_agree_with_partitions_and_crashes(run: Run) -> None:

@@ -174,7 +174,6 @@ def scenario_of(kind):
 
 @pytest.mark.parametrize("kind", [*PLACES, Catches])
 @pytest.mark.parametrize("error_type", ERRORS)
-@pytest.mark.lengthy
 def test_the_exception_of_a_signal_handler_reaches_the_caller(arm, kind, error_type):
     error = error_type("stop")
     handler = arm(error)
@@ -187,7 +186,6 @@ def test_the_exception_of_a_signal_handler_reaches_the_caller(arm, kind, error_t
 
 @pytest.mark.parametrize("kind", PLACES)
 @pytest.mark.parametrize("error_type", [bdb.BdbQuit, pytest.exit.Exception])
-@pytest.mark.lengthy
 def test_quitting_a_debugger_reaches_the_caller(arm, kind, error_type):
     arm(signal.SIG_IGN)
     Trigger.action = partial(raises, error_type())
@@ -195,7 +193,6 @@ def test_quitting_a_debugger_reaches_the_caller(arm, kind, error_type):
         simulate(scenario_of(kind))
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", [Plain, Runs, Sleeps, Watched, Role, Hosted])
 @pytest.mark.parametrize("action", [sys.exit, pytest.fail, partial(raises, TimeoutError())])
 def test_the_same_exception_of_a_node_is_a_finding(arm, kind, action):
@@ -381,7 +378,6 @@ class Stop(Node):
 """
 
 
-@pytest.mark.slow
 def test_quitting_pdb_ends_a_command(tmp_path):
     (tmp_path / "stop.py").write_text(STOPS)
     command = [sys.executable, "-m", "paxos_des", "run", "--protocol", "stop.py:Stop"]
@@ -415,7 +411,7 @@ for kind in (Slow, Quick, ReadsClock):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.extras
 def test_the_guard_works_in_a_kernel_of_jupyter():
     from nbclient import NotebookClient  # noqa: PLC0415 - it takes long
     from nbformat.v4 import new_code_cell, new_notebook  # noqa: PLC0415

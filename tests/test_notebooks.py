@@ -15,8 +15,8 @@ def printed(notebook):
     return ["".join(output["text"]) for output in outputs if output.get("name") == "stdout"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
+@pytest.mark.extras
 def test_a_notebook_runs_from_top_to_bottom(path: Path) -> None:
     from docs.notebook_outputs import executed  # noqa: PLC0415 - needs the extra `slow`
 

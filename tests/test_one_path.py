@@ -7,6 +7,7 @@ from itertools import combinations
 from types import FunctionType
 
 import pytest
+from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.checks.check import Check
@@ -18,7 +19,6 @@ from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.scenario.protocol.definition import ProtocolDefinition, ProtocolSettings
 from paxos_des.scenario.protocols import registered
 from paxos_des.sweep import sweep
-from tests.shell import in_process
 
 DUEL = Scenario.named("duel")
 

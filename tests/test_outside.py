@@ -12,7 +12,6 @@ from heapq import heappop, heappush
 from pathlib import Path
 from typing import Any
 
-import pytest
 from shell import in_process
 
 Entry = dict[str, Any]
@@ -264,7 +263,6 @@ def run_and_save(path: Path, name: str, *settings: str) -> tuple[list[bytes], En
     return path.read_bytes().splitlines(keepends=True), json.loads(out)
 
 
-@pytest.mark.lengthy
 def test_saved_traces_keep_the_rules(tmp_path: Path) -> None:
     for arguments in RUNS:
         lines, document = run_and_save(tmp_path / "run.jsonl", *arguments)

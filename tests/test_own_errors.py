@@ -325,7 +325,6 @@ def test_so_does_the_wrong_call_of_a_thread(thread):
     assert (run.verdicts["no-exceptions"], run.gap) == ("violated", None)
 
 
-@pytest.mark.lengthy
 def test_hypothesis_does_not_shrink_our_error(monkeypatch):
     seeds = set()
     monkeypatch.setattr(Machine, "seeds", seeds, raising=False)

@@ -4,9 +4,9 @@ Each seed stands for ten scenarios: after ten examples, Hypothesis mostly varies
 so many short tests see more than a long one. The same seed draws the same scenarios. What fails is
 shrunk, and printed. To repeat the ten of seed 17, to run all 10,000, or to repeat ten of them:
 
-    python -m pytest tests/test_random_scenarios.py -m deep -k 17
-    FULL_SIZE=1 python -m pytest tests/test_random_scenarios.py -m deep
-    FULL_SIZE=1 python -m pytest tests/test_random_scenarios.py -m deep -k 1017
+    python -m pytest tests/test_random_scenarios.py -m '' -k 17
+    FULL_SIZE=1 python -m pytest tests/test_random_scenarios.py -m ''
+    FULL_SIZE=1 python -m pytest tests/test_random_scenarios.py -m '' -k 1017
 """
 
 from collections.abc import Callable
@@ -16,11 +16,11 @@ import pytest
 from drawn_scenarios import scenarios
 from hypothesis import HealthCheck, given, seed, settings
 from hypothesis import strategies as st
+from scenario_keys import FIELDS
 from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.sim.fault_kinds import FaultKind
-from tests.scenario_keys import FIELDS
 
 SEEDS = range(20)
 TEN = settings(
@@ -48,13 +48,10 @@ def judge(scenario: Scenario, run_seed: int) -> None:
 
 
 @pytest.mark.parametrize("number", sized(ci=SEEDS[:8], full=[*SEEDS, *range(1_000, 2_000)]))
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_short_runs_of_any_scenario_pass_all_checks_and_replay(number: int) -> None:
     draw_ten(number, judge)
 
 
-@pytest.mark.lengthy
 def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
     """A new key has to be drawn, too."""
     drawn: list[Scenario] = []

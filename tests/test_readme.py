@@ -22,7 +22,6 @@ def test_it_counts_the_built_in_bugs() -> None:
     assert f"the {len(list(SCHEDULES.glob('*.json')))} built-in bugs" in README
 
 
-@pytest.mark.lengthy
 def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.Pytester) -> None:
     _, snippet, _ = blocks("python", README)
     (bug,) = re.findall(r'use `protocol="(.*?)"`', README)
@@ -36,8 +35,6 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
     assert shown.count("\n") <= 75
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.snapshot
 def test_a_reader_who_follows_it_sees_what_it_shows_and_says(tmp_path, pytestconfig):
     (tmp_path / "conftest.py").write_text(CONFTEST, encoding="utf-8")

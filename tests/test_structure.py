@@ -54,7 +54,6 @@ def is_command(path: Path, name: str) -> bool:
     return folder_of(path) == "cli" and name == path.stem
 
 
-@pytest.mark.lengthy
 def test_a_public_class_or_function_name_stands_for_one_thing() -> None:
     places = defaultdict(list)
     for path in MODULES:
@@ -79,7 +78,6 @@ def test_a_module_name_stands_for_one_subject() -> None:
     assert {name for name, found in places.items() if len(found) > 1} <= set(SAME_SUBJECT)
 
 
-@pytest.mark.lengthy
 def test_the_framework_reads_no_setting_of_paxos() -> None:
     settings = {name for name in dir(PaxosSettings) if name not in dir(paxos_des.Scenario)}
     found = [
@@ -95,7 +93,6 @@ def test_the_framework_reads_no_setting_of_paxos() -> None:
     assert found == []
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("name", [*Tools(), *Paxos.tools])
 def test_the_hooks_of_a_tool_can_be_imported_before_anything_else(name: str) -> None:
     code = f"import pkgutil; print(type(pkgutil.resolve_name({name!r})).__base__.__name__)"
@@ -103,7 +100,6 @@ def test_the_hooks_of_a_tool_can_be_imported_before_anything_else(name: str) -> 
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == "tuple\n"
 
 
-@pytest.mark.lengthy
 def test_a_plain_run_imports_only_the_hooks_of_its_summary() -> None:
     code = "import sys, paxos_des.cli.main as cli; cli.main(['run', 'duel']); print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", code], text=True).split()

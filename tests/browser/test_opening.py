@@ -19,7 +19,7 @@ from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.report.page import opened_steps
 from paxos_des.report.page.page import page_of
 
-pytestmark = [pytest.mark.browser, pytest.mark.deep]
+pytestmark = pytest.mark.browser
 
 WORK_MAX = opened_steps._WORK_MAX // sized(ci=20, full=1)
 """The code of the steps takes most of the time of a page, and these tests open no step."""

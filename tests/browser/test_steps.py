@@ -37,7 +37,6 @@ RUNS: dict[str, Callable[[], Run]] = {
 }
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize("name", RUNS)
 def test_each_moment_shows_what_the_nodes_knew(name: str, open_page: Callable[..., Page]) -> None:
     run = RUNS[name]()

@@ -3,6 +3,7 @@
 import tracemalloc
 from dataclasses import dataclass
 from random import Random
+from unittest.mock import patch
 
 import pytest
 from checks.early_answers import AnswersAtOneVote, AnswersAtQuorum, IgnoresGaps, NeverProposes
@@ -12,11 +13,13 @@ from paxos_des import Node, Scenario, registered, simulate
 from paxos_des.checks.check import CheckContext
 from paxos_des.node.runtime.commands import Batch, Command
 from paxos_des.paxos import MULTI_PAXOS, Accept, Accepted, Ballot
+from paxos_des.paxos.checks.chosen_log import ChosenLog
 from paxos_des.paxos.checks.log_model import RECENT_MAX
 from paxos_des.paxos.checks.own_roles import OwnRolesSuite
 from paxos_des.paxos.messages import Reply
 from paxos_des.paxos.quorum import Majority
 from paxos_des.search import Failure
+from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
 
 CHECK = "exactly-once"
@@ -216,7 +219,6 @@ def growth(*, truncates):
     return used[1] - used[0]
 
 
-@pytest.mark.lengthy
 def test_memory_is_flat_where_slots_are_truncated():
     assert growth(truncates=True) < 1_000 * 30
     assert growth(truncates=False) > 1_000 * 500
@@ -242,7 +244,6 @@ def first_violated(protocol, **keys):
     return next(run for run in runs if run.verdicts[CHECK] == "violated")
 
 
-@pytest.mark.lengthy
 def test_safe_early_answers_pass():
     for seed in range(30):
         run = drawn_run(AnswersAtQuorum, seed)
@@ -286,7 +287,6 @@ def test_roles_that_share_no_code_with_paxos_need_no_log():
     assert run.verdict == "ok"
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", [AnswersAtQuorum, AnswersAtOneVote])
 def test_a_failure_of_the_old_rule_repeats_its_violation(protocol):
     """If the third write gets one vote, both rules reject its answer, for different reasons."""
@@ -306,3 +306,48 @@ def test_a_failure_of_the_old_rule_repeats_its_violation(protocol):
 
     assert again.first_violation.message.endswith("no replica had applied the slot")
     assert again.digest == run.digest
+
+
+@pytest.mark.parametrize(("result", "verdict"), [(1, "ok"), (2, "violated")])
+def test_a_result_is_checked_after_a_reconfiguration(result, verdict):
+    run = Answers("list")
+    run.serve(0, "reconfigure", tuple(ACCEPTORS))
+    run.complete(run.propose(1, run.ask("append", 1)), 1, result)
+
+    assert run.verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("operation", "result"), [(("cas", "x", 7, 8), False), (("put", "x", 1), None)]
+)
+def test_the_work_for_an_answer_without_a_slot_does_not_grow_with_the_log(operation, result):
+    run, reads = Answers(), []
+    with patch.object(ChosenLog, "value_in", autospec=True, side_effect=ChosenLog.value_in) as read:
+        for slot in range(20):
+            write = run.propose(slot, run.ask("put", "x", 1))
+            run.trace.add(LearnEvent, run.now_us, LEADERS[0], slot, write)
+            run.apply(LEADERS[0], slot, write, None)
+            run.complete(write, slot)
+            read.reset_mock()
+            run.complete(run.ask(*operation), None, result)
+            reads.append(read.call_count)
+
+    assert (run.verdict, max(reads)) == ("ok", reads[0])
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_an_answer_without_a_slot_is_found_in_any_slot_of_a_growing_log(seed):
+    run, random, unanswered = Answers("none"), Random(seed), []  # noqa: S311 - no secret
+    for slot in random.sample(range(30), 20):
+        write = run.ask("put", "x", slot)
+        if random.randrange(2):
+            run.propose(slot, write)
+        else:
+            run.trace.add(LearnEvent, run.now_us, LEADERS[0], slot, write)
+        unanswered.append(write)
+        if random.randrange(2):
+            run.complete(unanswered.pop(random.randrange(len(unanswered))), None)
+    assert run.verdict == "ok"
+    run.complete(run.propose(30, run.ask("put", "x", 30), ACCEPTORS[:1]), None)
+
+    assert run.verdict == "violated"

@@ -2,7 +2,6 @@
 
 import tracemalloc
 
-import pytest
 from checks.story import ACCEPTORS, LEADERS, Story
 from failures import duel_failure
 
@@ -33,7 +32,6 @@ def growth(first: int, last: int, *, truncates: bool) -> int:
     return used[last] - used[first]
 
 
-@pytest.mark.lengthy
 def test_memory_is_flat_where_slots_are_truncated_and_grows_where_they_are_not() -> None:
     """Only two latencies per command are kept, with 8 bytes each."""
     assert growth(600, 1_600, truncates=True) < 1_000 * 100

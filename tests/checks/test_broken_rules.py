@@ -21,7 +21,6 @@ def first_broken(name):
     return failure.simulate(failure.scenario, failure.schedule, checks=CHECKS).violations[0]
 
 
-@pytest.mark.lengthy
 def test_the_first_broken_rule_of_each_mutant(snapshot):
     names = [
         name for name, it in MUTANTS.items() if it.check not in ("liveness", "linearizability")

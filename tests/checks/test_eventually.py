@@ -33,7 +33,7 @@ from paxos_des.testing import (
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
-FILE = ROOT / "tests" / "converging.py"
+FILE = ROOT / "tests" / "common" / "converging.py"
 SMALL = {"clients": 1, "requests": 1, "delay": "1ms", "liveness_deadline": "1s", "horizon": "5s"}
 
 
@@ -288,7 +288,6 @@ def test_a_function_that_returns_its_result_is_refused(result):
         run_of(having(lambda _: result))
 
 
-@pytest.mark.lengthy
 def test_roles_of_paxos_and_programs_have_it_too():
     def has_learned(nodes):
         assert all(node.learner.learned for node in nodes if isinstance(node, Leader))
@@ -441,7 +440,7 @@ def test_a_saved_trace_has_the_verdict_of_its_run(kind, more, code, tmp_path):
 
 @pytest.mark.parametrize(
     "words",
-    [["run"], pytest.param(["fuzz", "--seeds", "0:1", "--jobs", "1"], marks=pytest.mark.slow)],
+    [["run"], ["fuzz", "--seeds", "0:1", "--jobs", "1"]],
 )
 def test_commands_say_what_to_set(words):
     name, *rest = words
@@ -477,7 +476,6 @@ def test_a_live_cluster_judges_it_when_asked(kind, checks):
     assert_safe(cluster.to_run())
 
 
-@pytest.mark.slow
 def test_a_state_machine_warns_of_a_violation():
     class Machine(ClusterMachine):
         scenario = Scenario(protocol=having(never), **SMALL | {"liveness_deadline": "1ms"})
@@ -489,7 +487,6 @@ def test_a_state_machine_warns_of_a_violation():
     assert any("passes, but never is violated" in str(one.message) for one in caught)
 
 
-@pytest.mark.lengthy
 def test_shrinking_keeps_the_requests_that_a_function_counts():
     def has_five(nodes):
         assert all(len(node.value) == 5 for node in nodes)
@@ -503,7 +500,6 @@ def test_shrinking_keeps_the_requests_that_a_function_counts():
     assert shrink(Failure.of(scenario, (), "has-five")).failure.scenario.requests == 5
 
 
-@pytest.mark.slow
 def test_a_sweep_saves_the_failure():
     faults = [cut_off("node-1", at="0s", duration="1s")]
     scenario = Scenario(protocol=TellsOnce, faults=faults, **SMALL)
@@ -514,7 +510,7 @@ def test_a_sweep_saves_the_failure():
     assert json.loads(table["failure"][0])["scenario"]["default_seed"] is not None
 
 
-@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_hypothesis_finds_a_bug_and_passes_its_twin():
     def check(kind):
         @settings(max_examples=20, derandomize=True, database=None, deadline=None)
@@ -533,8 +529,6 @@ def preset(name, kind):
     return Scenario.named(name).replace(protocol=kind, liveness_deadline="5s")
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("name", ["own", "lasting"])
 @pytest.mark.parametrize("kind", [Gossip, Register, Counter])
 def test_correct_protocols_converge(kind, name):
@@ -544,8 +538,6 @@ def test_correct_protocols_converge(kind, name):
     assert {(run.verdict, run.verdicts["converged"]) for run in done} == {("ok", "ok")}
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("kind", [Ring, *BUGS])
 def test_a_bug_shrinks_to_a_small_failure_that_passes_after_the_fix(kind):
@@ -556,7 +548,6 @@ def test_a_bug_shrinks_to_a_small_failure_that_passes_after_the_fix(kind):
     assert_needs_its_bug(failure, kind.__base__)
 
 
-@pytest.mark.slow
 def test_a_strategy_that_slows_nodes_down_does_not_check_it():
     report = fuzz(preset("own", having(never)), range(2), strategy="pct", jobs=1)
 

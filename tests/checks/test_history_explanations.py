@@ -60,8 +60,6 @@ def assert_are_right_results(history, found, model):
         assert is_linearizable([*rest, changed], model) == (json.dumps(result) in named)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_an_order_explains_all_results_and_expected_results_have_an_order():
     for seed in range(sized(ci=240, full=20_000)):
         chance, model = random.Random(seed), MODELS[seed % 3]  # noqa: S311 - no secrets
@@ -87,8 +85,6 @@ def save(history, failed, path):
     return {at: line for line, at in enumerate(sorted(events), start=1)}
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_causes_are_the_operations_that_change_the_verdict(tmp_path):
     explained = set()
     for seed in range(sized(ci=150, full=10_000)):

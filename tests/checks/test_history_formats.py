@@ -106,9 +106,7 @@ def event_text(form, one, kind, time):
     }[form]
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize("workload", WORKLOADS)
-@pytest.mark.lengthy
 def test_a_history_in_each_format_gets_the_verdict_of_brute_force(workload, tmp_path):
     verdicts = set()
     for seed in range(sized(ci=40, full=300)):
@@ -263,7 +261,6 @@ def test_a_function_of_the_user_is_a_model(check):
     assert_refuses("cannot import 'none.py'", check(done("take"), "--model", "none.py:lock"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", Scenario.names())
 def test_the_history_of_each_built_in_scenario_is_ok(name, check):
     run = simulate(Scenario.named(name), seed=1)
@@ -296,3 +293,16 @@ def test_a_cas_with_a_key_means_the_same_flat_and_nested(seed, tmp_path):
 
     assert said[0][0] != 2
     assert said[0] == said[1]
+
+
+def test_a_pair_in_the_request_of_a_read_is_not_always_a_key(tmp_path):
+    calls = [("write", 7), ("write", [1, 2]), ("read", [1, 2])]
+    events = [
+        {"process": 0, "type": kind, "f": function, "value": value}
+        for function, value in calls
+        for kind in ("invoke", "ok")
+    ]
+    (file := tmp_path / "history.jsonl").write_text("\n".join(map(json.dumps, events)))
+
+    said = in_process("check", str(file))
+    assert said[0] == 0, said

@@ -105,7 +105,6 @@ def test_results_that_nobody_saw_are_judged_as_by_brute_force() -> None:
     assert len(verdicts) == 2 * len(MODELS)
 
 
-@pytest.mark.lengthy
 def test_a_violation_is_explained_soon_although_many_outcomes_are_unknown() -> None:
     for seed in (4, 113):  # without a limit, these take 3 and 8 seconds
         history = busy_register(random.Random(seed), 80)  # noqa: S311 - histories, no secrets

@@ -57,8 +57,6 @@ def history_of(path, model, chance, *, lost=None):
     return path
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_a_proved_model_gives_the_same_results_with_a_state_for_each_key(tmp_path):
     for seed in range(sized(ci=150, full=10_000)):
         chance = random.Random(seed)  # noqa: S311 - no secrets

@@ -320,7 +320,6 @@ def growth(*, truncates):
     return used[1] - used[0]
 
 
-@pytest.mark.lengthy
 def test_memory_is_flat_where_slots_are_truncated():
     assert growth(truncates=True) < 1_000 * 20
     assert growth(truncates=False) > 1_000 * 500

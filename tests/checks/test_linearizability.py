@@ -6,7 +6,6 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 import msgspec
-import pytest
 from checks.histories import (
     MODELS,
     Machine,
@@ -115,14 +114,10 @@ def assert_is_counterexample(
         assert is_linearizable(with_only(found - {place}), model), (seed, place)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_search_counterexamples_and_witness_agree_with_brute_force() -> None:
     assert_agrees_with_brute_force(range(sized(ci=900, full=100_900)))
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_they_agree_with_brute_force_if_operations_end_at_their_timeout() -> None:
     seeds = range(sized(ci=300, full=20_000))
     decisive = 0
@@ -245,7 +240,6 @@ def test_many_requests_for_one_lock_at_once_take_few_steps() -> None:
     assert found.steps < len(history)
 
 
-@pytest.mark.lengthy
 def test_a_long_list_is_decided() -> None:
     history = []
     for length, moment in enumerate(range(0, 1_800, 6)):

@@ -127,7 +127,6 @@ def test_timers_that_differ_in_a_number_count_as_one():
 
 
 @pytest.mark.parametrize(("protocol", "named"), [(SplitVote, "Campaign ("), (Beacon, "Beat (")])
-@pytest.mark.lengthy
 def test_a_saved_trace_gives_the_same_message(protocol, named, tmp_path):
     run = run_of(protocol, "trace")
     run.trace.save(tmp_path / "run.jsonl")

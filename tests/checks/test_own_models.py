@@ -86,14 +86,11 @@ def with_outcomes_of(history, known):
     ]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "seeds",
     [
         range(200),
-        pytest.param(
-            range(200, sized(ci=600, full=3_000)), marks=(pytest.mark.slow, pytest.mark.deep)
-        ),
+        range(200, sized(ci=600, full=3_000)),
     ],
 )
 def test_verdicts_and_counterexamples_are_those_of_brute_force(seeds):
@@ -125,9 +122,7 @@ def _only_guesses(monkeypatch):
     "seeds",
     [
         range(300),
-        pytest.param(
-            range(300, sized(ci=800, full=3_000)), marks=(pytest.mark.slow, pytest.mark.deep)
-        ),
+        range(300, sized(ci=800, full=3_000)),
     ],
 )
 def test_a_guess_of_which_operations_only_read_changes_no_verdict(seeds):
@@ -419,8 +414,6 @@ class ForgetfulTickets(Tickets):
 OWN = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("retries", ["on", "off"])
 def test_a_duplicate_id_is_found_shrunk_explained_and_fixed(retries):

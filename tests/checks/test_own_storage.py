@@ -207,8 +207,6 @@ def test_a_correct_acceptor_passes_and_its_recovery_is_not_checked(kind, tmp_pat
     assert_trace_agrees(runs[0], tmp_path)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("preset", ["small-log", "crashes", "everything"])
 @pytest.mark.parametrize("kind", [*LAYOUTS, Counts, KeepsLog])
 def test_a_correct_role_passes_with_faults(kind, preset, tmp_path):
@@ -218,7 +216,6 @@ def test_a_correct_role_passes_with_faults(kind, preset, tmp_path):
     assert_trace_agrees(run, tmp_path)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", LAYOUTS)
 @pytest.mark.parametrize(
     ("bug", "checks"),
@@ -244,7 +241,6 @@ def test_a_bug_is_found_in_any_layout(kind, bug, checks, monkeypatch, tmp_path):
     assert not simulate(run.scenario, seed=run.seed).violations
 
 
-@pytest.mark.slow
 def test_a_leader_that_restores_its_log_wrongly_is_violated(monkeypatch):
     monkeypatch.setattr(KeepsLog, "bug", "shifted")
     run = first_failure(Scenario.named("small-log").replace(protocol=KeepsLog))

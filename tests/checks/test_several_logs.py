@@ -128,7 +128,6 @@ def test_a_subclass_may_override_learned_as_before():
     assert (run.leader_histories["node-0"][0], run.logs["x"]["node-0"]) == ("A", {0: "B"})
 
 
-@pytest.mark.lengthy
 def test_a_hosted_program_names_its_logs():
     class Hosted(Program):
         packages = ()
@@ -246,8 +245,6 @@ class ReusesIndexes(OwnLogs):
         self.count = 0
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_bug_in_one_of_several_logs_is_found_shrunk_and_fixed():
     own = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])

@@ -129,7 +129,6 @@ def test_a_trace_that_cannot_be_written_is_refused_before_the_run(
     assert sorted(one.name for one in tmp_path.iterdir()) == ["dangling", "file"]
 
 
-@pytest.mark.lengthy
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no full device here")
 def test_a_full_disk_is_reported_in_one_line() -> None:
     assert_refuses("No space left", in_process("run", "duel", "--trace", "/dev/full"))
@@ -204,7 +203,6 @@ def test_bytes_that_no_check_reads_do_not_hide_a_violation(tmp_path: Path) -> No
     assert (code, "promises is violated" in out) == (1, True), out
 
 
-@pytest.mark.lengthy
 def test_what_is_no_trace_is_refused(tmp_path: Path) -> None:
     file = tmp_path / "\x1b[31m\n.jsonl"
     for says, content in (
@@ -295,8 +293,6 @@ def paths(found: Any) -> Iterator[tuple[str | int, ...]]:  # noqa: ANN401 - any 
             yield from ((place, *rest) for rest in paths(found[place]))
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_an_entry_with_any_field_damaged_is_judged_or_refused(
     run: Run, saved_with_faults: bytes, tmp_path: Path
 ) -> None:
@@ -314,7 +310,6 @@ def test_an_entry_with_any_field_damaged_is_judged_or_refused(
             raise
 
 
-@pytest.mark.lengthy
 @fuzzed_a_little
 @given(data=st.data())
 def test_a_trace_with_any_damage_is_judged_or_refused(
@@ -330,7 +325,6 @@ def test_a_trace_with_any_damage_is_judged_or_refused(
     assert_judged_or_refused(in_process("check", str(file), *form))
 
 
-@pytest.mark.lengthy
 @fuzzed_a_little
 @given(data=st.data())
 def test_a_scenario_with_any_damage_runs_or_is_refused(
@@ -391,7 +385,6 @@ answers = (
 )
 
 
-@pytest.mark.lengthy
 @fuzzed_a_little
 @given(data=st.data())
 def test_any_schedule_is_safe_or_refused(run: Run, data: st.DataObject) -> None:

@@ -68,7 +68,6 @@ def test_a_violation_exits_with_1_and_shows_what_proves_it(tmp_path: Path) -> No
     assert (code, json.loads(printed)["verdict"]) == (1, "violated")
 
 
-@pytest.mark.lengthy
 def test_the_command_that_a_violation_prints_saves_the_same_failure(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -131,7 +130,6 @@ def test_an_interrupt_exits_with_130_and_leaves_no_partial_trace(
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.lengthy
 def test_closed_outputs_cause_no_traceback() -> None:
     for command, code in (
         ("run duel --json | head -c 1", 0), ("run nope >&- 2>&-", 2),
@@ -248,7 +246,6 @@ class StoresNothing(Node):
         pass
 
 
-@pytest.mark.lengthy
 def test_a_run_of_a_strategy_warns_only_of_keys_that_the_user_has_set():
     protocol = f"{__file__}:StoresNothing"
     options = "--seed", "20", "--strategy", "coverage-guided", "--set", "pump_wait=3ms"

@@ -35,7 +35,6 @@ def test_without_a_failure_it_says_how_much_that_proves() -> None:
     assert "a probability of at most 0.14 (95% confidence)" in printed
 
 
-@pytest.mark.lengthy
 def test_it_says_in_how_many_schedules_requests_have_no_answer(tmp_path: Path) -> None:
     (tmp_path / "silent.py").write_text(
         "from paxos_des import Node\n"
@@ -63,7 +62,6 @@ def test_it_says_why_schedules_have_no_verdict() -> None:
     assert "probability" not in printed
 
 
-@pytest.mark.slow
 def test_it_prints_one_json_document(tmp_path: Path) -> None:
     arguments = (*BROKEN, "--check", "promises", "--json")
     code, printed, complaint = in_process(*arguments, "--seeds", "0:20", "--out", str(tmp_path))
@@ -82,7 +80,6 @@ def test_it_prints_one_json_document(tmp_path: Path) -> None:
     assert (failure["file"], failure["failure"]["format"]) == (None, "paxos-des-failure")
 
 
-@pytest.mark.slow
 def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
     folder = tmp_path / "found here"
     code, printed, _ = in_process(
@@ -99,7 +96,6 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
     assert list(folder.rglob("test_*.py"))
 
 
-@pytest.mark.lengthy
 def test_it_says_each_violation_once_and_ends_with_the_next_step(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -145,7 +141,6 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
         assert failure.replay().first_violation is not None
 
 
-@pytest.mark.slow
 def test_the_same_command_again_reports_at_once(tmp_path: Path) -> None:
     arguments = (*BROKEN, "--seeds", "0:30", "--check", "promises", "--out", str(tmp_path))
     first, second = (in_process(*arguments)[1] for _ in range(2))
@@ -190,7 +185,6 @@ def test_bad_input_is_refused_in_one_line(tmp_path: Path) -> None:
     assert_refuses("journal.jsonl was written with drop = 0.1", said)
 
 
-@pytest.mark.slow
 def test_an_interrupt_at_a_terminal_ends_it_in_one_line_and_it_goes_on(tmp_path: Path) -> None:
     folder, journal = ("--out", str(tmp_path)), tmp_path / "journal.jsonl"
 
@@ -233,7 +227,6 @@ class Misspelt(Leader):
         raise AssertionError(learned)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("words", "answer"),
     [

@@ -46,7 +46,6 @@ def test_the_examples_have_valid_arguments() -> None:
         command.make_context(name, arguments)
 
 
-@pytest.mark.slow
 def test_the_examples_work(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     names = ("run", "check", "scenarios", "mutants", "replay", "show", "shrink")
@@ -77,7 +76,6 @@ def test_the_version_is_printed() -> None:
     assert in_process("--version") == (0, f"paxos-des {__version__}\n", "")
 
 
-@pytest.mark.lengthy
 def test_a_shell_completes_commands_options_and_names() -> None:
     assert completed("paxos-des re") == ["replay"]
     assert completed("paxos-des fuzz --max-f") == ["--max-failures"]

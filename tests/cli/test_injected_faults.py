@@ -2,7 +2,6 @@
 
 import re
 
-import pytest
 from shell import ROOT, in_process
 
 from paxos_des import Scenario, simulate
@@ -20,7 +19,6 @@ def test_only_faults_of_the_schedule_that_have_begun_count():
     assert (record.happened, record.from_schedule) == ({}, {"cut": 2})
 
 
-@pytest.mark.lengthy
 def test_faults_at_steps_are_listed_as_injected():
     raft = f"{ROOT}/experiments/raft/raft.py:Raft"
 

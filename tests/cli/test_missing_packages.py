@@ -87,7 +87,6 @@ def test_a_package_that_was_never_installed_gets_no_command():
     assert "pip install" not in refusal("replay", "bug.json")
 
 
-@pytest.mark.lengthy
 def test_an_own_package_is_found_beside_the_protocol():
     Path("below/absent_library").mkdir(parents=True)
     Path("below/absent_library/__init__.py").touch()

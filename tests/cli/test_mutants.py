@@ -33,7 +33,6 @@ def test_a_mutant_without_a_saved_failure_says_how_to_make_one(
     assert_refuses(says, in_process("replay", "ignores-accepted-values"))
 
 
-@pytest.mark.lengthy
 def test_the_name_of_a_mutant_stands_for_its_failure_and_for_its_scenario(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

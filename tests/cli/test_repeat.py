@@ -90,7 +90,6 @@ def first_found(folder="found"):
 
 
 @pytest.mark.usefixtures("_without_shrinking")
-@pytest.mark.lengthy
 def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
     _, printed, told = in_process("fuzz", *DUEL, "--seeds", "3:200", *ONE, "--out", "found")
 
@@ -111,10 +110,8 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
         assert "; to repeat it" not in printed
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
 @pytest.mark.parametrize("strategy", STRATEGIES)
-@pytest.mark.deep
 @pytest.mark.parametrize("first", sized(ci=[1001], full=[0, 1001]))
 @pytest.mark.parametrize(
     "scenario",
@@ -137,8 +134,6 @@ def test_the_command_of_fuzz_repeats_the_run(scenario, first, strategy):
     assert_repeats(bug["command"], found)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
 def test_runs_of_later_rounds_are_repeated(monkeypatch):
     monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_WORK", 1)
@@ -166,7 +161,6 @@ def test_a_first_seed_without_effect_is_refused():
     assert_refuses("unknown strategy 'ptc'", in_process("run", "--strategy", "ptc"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ['it\'s "my" $(run) `x`', "-x", "new\nline\N{NO-BREAK SPACE}"])
 def test_every_place_has_a_command_that_a_shell_understands(name):
     Path(name).mkdir()
@@ -196,8 +190,6 @@ def test_every_place_has_a_command_that_a_shell_understands(name):
         assert_repeats(command, found, in_a_shell)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_after_the_fix_the_commands_end_with_0():
     printed = in_process("fuzz", *OWN, "--seeds", "0:99", *ONE, "--out", "found")[1]
@@ -231,7 +223,6 @@ def test_no_command_is_taken_from_a_file():
     assert commands(replace(found, found=says)) == commands(found) != []
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("_without_shrinking")
 def test_the_command_of_run_finds_the_failure_beside_another_search():
     in_process("fuzz", "duel", "--seeds", "0:1", "--out", "found")
@@ -241,7 +232,6 @@ def test_the_command_of_run_finds_the_failure_beside_another_search():
     assert first_found("found-2").digest in printed
 
 
-@pytest.mark.slow
 def test_tests_whose_runs_shrink_to_the_same_one_keep_their_own_files(monkeypatch):
     monkeypatch.setenv("PAXOS_DES_FAILURES", "saved")
     Path("counter.py").write_text(COUNTER.format(base="Node").replace("< 0.3", "< 1"))
@@ -269,7 +259,6 @@ def test_a_report_in_python_has_the_command(keys):
     assert report.command(bug).startswith("paxos-des replay" if "name" in keys else "paxos-des run")
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("_without_shrinking")
 def test_no_command_names_a_local_class():
     class Local(Node):
@@ -280,7 +269,6 @@ def test_no_command_names_a_local_class():
     assert report.command(report.bugs[0]) is None
 
 
-@pytest.mark.slow
 def test_arguments_describe_any_scenario():
     scenarios = [
         *map(Scenario.named, Scenario.names()),
@@ -294,7 +282,6 @@ def test_arguments_describe_any_scenario():
             assert scenario_of(name, settings, dict(options).get("--protocol")) == wanted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_too_long", [False, True])
 def test_a_sweep_names_the_command_of_its_first_violated_run(is_too_long, monkeypatch):
     if is_too_long:
@@ -314,7 +301,6 @@ def test_a_sweep_names_the_command_of_its_first_violated_run(is_too_long, monkey
     assert_repeats(command, Failure.of(scenario, run.schedule, run.first_violation.check))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("out", "protocol"),
     [("below/deep", "counter.py"), ("../beside", "project/counter.py"), ("twin", None)],
@@ -339,7 +325,6 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
     )
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("scenario", [(), ("duel",)], ids=["default", "named"])
 def test_the_command_for_an_unknown_schedule_gives_that_schedule(scenario):
     arguments = (*scenario, "--set", "drop=0.6", "--set", "horizon=40ms", "--seeds", "3:40", *ONE)

@@ -77,7 +77,6 @@ def test_decisions_that_were_never_asked_for_are_reported(file: Path) -> None:
     assert f"unused  {sentence}" in printed
 
 
-@pytest.mark.lengthy
 def test_what_fails_otherwise_or_cannot_be_decided_ends_with_3_and_is_skipped_by_bisect(
     file: Path,
 ) -> None:
@@ -205,7 +204,6 @@ HISTORY = (
 )  # fmt: skip
 
 
-@pytest.mark.slow
 def test_git_bisect_finds_the_commit_that_forgot_the_promise(tmp_path: Path) -> None:
     """Though some commits in between cannot be imported."""
     home = tmp_path / "repository"

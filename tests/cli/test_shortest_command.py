@@ -89,7 +89,6 @@ def test_the_size_of_a_failure_counts_its_script():
     assert "and 1 fault and 1 request in the scenario's script" in said
 
 
-@pytest.mark.lengthy
 def test_a_search_that_an_endless_handler_ends_blames_no_option():
     source = ECHO.format("Echo", "Node") + "        while True: pass\n"
     said = rows_of_search(source, "--handler-cpu-limit", "100ms")
@@ -129,7 +128,6 @@ def test_two_protocols_a_file_without_one_and_an_upper_case_suffix_are_refused()
     assert_refuses("ends with .py in lower case", in_process("run", "other.PY"))
 
 
-@pytest.mark.lengthy
 def test_a_search_without_limits_has_a_thousand_seeds_and_says_so():
     write(NODE + "class Broken(Node):\n    def on_request(self, request):\n        1 / 0\n")
 

@@ -20,7 +20,6 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "Duel 0.json"
 
 
-@pytest.mark.slow
 def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
     code, printed, _ = in_process("shrink", str(path))
 
@@ -37,7 +36,6 @@ def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
     assert path.with_name("test_duel_0.py").read_text() == "# mine\n"
 
 
-@pytest.mark.lengthy
 def test_a_long_shrinking_says_what_it_has_saved(path, monkeypatch):
     monkeypatch.setattr("paxos_des.cli.shrink.TELL_EVERY_S", 0)
 
@@ -47,7 +45,6 @@ def test_a_long_shrinking_says_what_it_has_saved(path, monkeypatch):
     assert f"{after} overrides and 2 requests so far, saved in" in told
 
 
-@pytest.mark.lengthy
 def test_it_shows_that_it_works_also_while_nothing_gets_smaller(path, monkeypatch):
     monkeypatch.setattr("paxos_des.cli.shrink.TELL_EVERY_S", 0)
 
@@ -69,7 +66,6 @@ def test_the_output_file_exists_before_the_first_gain(path, monkeypatch):
     assert Failure.load(out).schedule == Failure.load(path).schedule
 
 
-@pytest.mark.lengthy
 def test_max_seconds_ends_it_with_the_best_result_so_far(path, monkeypatch):
     looks = count()  # a second passes with each one
     monkeypatch.setattr("paxos_des.support.time_limit.monotonic", looks.__next__)
@@ -84,7 +80,6 @@ def test_max_seconds_ends_it_with_the_best_result_so_far(path, monkeypatch):
     assert path.with_name("test_duel_0.py").is_file()
 
 
-@pytest.mark.lengthy
 def test_another_file_may_be_written(path: Path) -> None:
     before, out = path.read_bytes(), path.parent / "new" / "small.json"
     code, printed, _ = in_process("shrink", str(path), "--out", str(out), "--json")
@@ -96,7 +91,6 @@ def test_another_file_may_be_written(path: Path) -> None:
     assert path.read_bytes() == before
 
 
-@pytest.mark.slow
 def test_a_failure_is_found_again_though_its_schedule_no_longer_fits(path: Path) -> None:
     document = json.loads(path.read_bytes())
     for override in document["schedule"]:
@@ -109,7 +103,6 @@ def test_a_failure_is_found_again_though_its_schedule_no_longer_fits(path: Path)
     assert ", the same as when the failure was saved" in in_process("replay", str(path))[1]
 
 
-@pytest.mark.lengthy
 def test_a_bug_that_is_fixed_is_not_found_again(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -127,7 +120,6 @@ def test_a_bug_that_is_fixed_is_not_found_again(
 
 
 @pytest.mark.parametrize("verdict", ["ok", "unknown"])
-@pytest.mark.lengthy
 def test_a_fixed_failure_is_rewritten_only_if_replay_cannot_decide(path, monkeypatch, verdict):
     monkeypatch.setattr("paxos_des.cli.shrink.SEARCH_EVENTS", 2_000)
     monkeypatch.setattr(
@@ -146,7 +138,6 @@ def test_a_fixed_failure_is_rewritten_only_if_replay_cannot_decide(path, monkeyp
     assert (path.read_text() == before) == (verdict == "ok")
 
 
-@pytest.mark.lengthy
 def test_a_long_token_is_shrunk_and_another_test_file_is_not_claimed(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     token = token_of(Failure.load(schedule_path("accept-below-promise")))

@@ -25,7 +25,6 @@ class Echo(Node):
 """
 
 
-@pytest.mark.slow
 def test_it_prints_a_line_for_each_point_and_draws_them(tmp_path: Path) -> None:
     out = tmp_path / "out"
     arguments = ("--vary", "acceptors=1,3", "--vary", "failed_acceptors=0:3", *SMALL, "--plot")
@@ -64,7 +63,6 @@ def test_it_prints_one_json_document(tmp_path: Path) -> None:
     assert Path(document["table"]).is_file()
 
 
-@pytest.mark.lengthy
 def test_a_violated_check_leaves_a_failure_that_can_be_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -100,7 +98,6 @@ def test_a_preset_a_scenario_or_a_plan_is_varied_from_a_seed(first, text, tmp_pa
     assert provenance_of(table)["scenario"]["max_slots"] == 1
 
 
-@pytest.mark.lengthy
 def test_failures_by_chance_are_printed_with_intervals_and_the_measured_time(tmp_path):
     rule = 'random_failures=[{node="acceptor-*",time_to_repair="60s",start="stationary"}]'
     vary = "random_failures.time_to_failure=1s"
@@ -169,7 +166,6 @@ def test_missing_packages_are_named_in_one_sentence(tmp_path, monkeypatch):
     assert_refuses("pip install pandas scipy", said)
 
 
-@pytest.mark.slow
 def test_an_interrupt_ends_it_in_one_line_and_keeps_what_is_finished(tmp_path: Path) -> None:
     points = tmp_path / "out" / "points"
 
@@ -184,7 +180,6 @@ def test_an_interrupt_ends_it_in_one_line_and_keeps_what_is_finished(tmp_path: P
     assert len(list(points.glob("*.parquet"))) < 500
 
 
-@pytest.mark.slow
 def test_a_changed_module_that_a_handler_imports_is_noticed(tmp_path: Path) -> None:
     (tmp_path / "late.py").write_text(
         OWN.replace("        assert", "        import helper\n        assert")
@@ -202,7 +197,6 @@ def test_a_changed_module_that_a_handler_imports_is_noticed(tmp_path: Path) -> N
     assert found == [0, 1]
 
 
-@pytest.mark.lengthy
 def test_a_row_says_how_many_of_its_runs_are_violated(tmp_path):
     command = "sweep --scenario duel --deadline 1ms --replications 8 --vary"
     protocols = "protocol=multi-paxos,accept-below-promise"

@@ -19,7 +19,6 @@ COMMANDS = [
 
 @pytest.mark.parametrize("columns", [40, 200])
 @pytest.mark.parametrize("arguments", COMMANDS, ids=" ".join)
-@pytest.mark.lengthy
 def test_output_fits_the_terminal(columns: int, arguments: tuple[str, ...]) -> None:
     lines = ESCAPE.sub("", at_a_terminal(columns, *arguments)).splitlines()
 
@@ -27,7 +26,6 @@ def test_output_fits_the_terminal(columns: int, arguments: tuple[str, ...]) -> N
     assert max(map(len, lines)) <= columns
 
 
-@pytest.mark.lengthy
 def test_verdicts_have_colours_at_a_terminal_alone() -> None:
     assert "\x1b[1;31mviolated\x1b[0m" in at_a_terminal(80, *BROKEN)
     assert "\x1b" not in at_a_terminal(80, *BROKEN, NO_COLOR="1")
@@ -43,7 +41,6 @@ def test_a_row_is_one_line_in_a_pipe() -> None:
     assert all(line == line.rstrip() and line.isprintable() for line in lines)
 
 
-@pytest.mark.lengthy
 def test_letters_that_the_output_cannot_hold_are_escaped() -> None:
     done = subprocess.run(
         [sys.executable, "-m", "paxos_des", "run", "duel"],
@@ -52,7 +49,6 @@ def test_letters_that_the_output_cannot_hold_are_escaped() -> None:
     assert done.stdout.startswith(rb"scenario duel \xb7 seed 0")
 
 
-@pytest.mark.lengthy
 def test_fuzz_shows_its_progress_in_one_line_and_removes_it() -> None:
     printed = at_a_terminal(80, "fuzz", "duel", "--strategy", "random-delays", "--seeds", "0:400")
 

@@ -105,7 +105,6 @@ def test_an_old_file_that_is_edited_does_not_get_the_verdict_of_its_original(cha
     assert (replayed()[0], replayed("--exact")[0]) == (code, 0)
 
 
-@pytest.mark.lengthy
 def test_no_override_is_applied_to_another_message_in_silence():
     edit(as_version_2, name_no_message)
 
@@ -124,7 +123,6 @@ def test_another_protocol_replaces_one_that_does_not_exist():
         assert replayed("--exact", "--set", "protocol=multi-paxos", file=file)[0] == 0
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("options", [("--protocol", "multi-paxos"), ("--set", "leaders=1")])
 def test_a_change_holds_in_every_run(options):
     assert replayed(*options)[0] == 0
@@ -184,6 +182,5 @@ def test_a_violation_after_the_horizon_is_named():
     assert (code, replayed("--set", setting)[0]) == (0, 1)
 
 
-@pytest.mark.lengthy
 def test_no_run_goes_beyond_a_horizon_that_is_set():
     assert replayed("--set", "horizon=3ms")[1]["violations"] == []

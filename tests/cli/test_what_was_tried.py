@@ -42,7 +42,6 @@ def _project(tmp_path, monkeypatch):
     Path("fragile.py").write_text(FRAGILE)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("seconds", "late", "stuck"), [(2, 0, 0), (25, 1, 0), (10**9, 0, 1)])
 def test_a_missed_deadline_is_late_or_stuck(seconds, late, stuck):
     search = f"fuzz late.py --seeds 9 --jobs 1 --out out --set params.seconds={seconds}".split()
@@ -57,8 +56,6 @@ def test_a_missed_deadline_is_late_or_stuck(seconds, late, stuck):
         assert in_process(*shlex.split(report["first_late"]["command"])[1:], "--no-shrink")[0] == 1
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps")
 def test_the_seed_of_a_search_leads_to_its_run():
     protocol = "fragile.py", "--set", "requests=5"

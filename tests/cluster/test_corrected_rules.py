@@ -81,7 +81,6 @@ def test_new_runs_have_the_corrected_rule():
     assert Failure.of(NEW, (), "agreement") is None
 
 
-@pytest.mark.lengthy
 def test_an_old_file_is_violated_shrunk_and_shared_until_its_bug_is_fixed(old):
     document = as_of_version_0_3(old)
     loaded = Failure.from_dict(document, "old")
@@ -183,7 +182,6 @@ class Stamps(Program):
 STAMPS = Scenario(protocol=Stamps, nodes=1, requests=0, horizon="10ms")
 
 
-@pytest.mark.lengthy
 def test_an_example_does_not_fail_by_a_rule_that_correct_code_fails_by(snapshot):
     with pytest.warns(UserWarning, match="program_rules='v1'") as warned:
         run = simulate(STAMPS, schedule=[], checks=("no-exceptions",))
@@ -192,7 +190,6 @@ def test_an_example_does_not_fail_by_a_rule_that_correct_code_fails_by(snapshot)
     assert [str(one.message) for one in warned] == snapshot
 
 
-@pytest.mark.lengthy
 def test_a_failure_that_needs_such_a_rule_says_how_to_judge_by_the_new_one():
     old = Failure.of(STAMPS.replace(program_rules="v1"), (), "no-exceptions")
     real = Failure.of(NEW.replace(protocol=ChangesEarly, default_random="same"), (), "agreement")
@@ -212,7 +209,6 @@ class Counts(Program):
         Path("started").write_bytes(b"yes" if self.now else b"")
 
 
-@pytest.mark.lengthy
 def test_only_its_digest_gives_a_file_a_rule_that_correct_code_fails_by():
     scenario = STAMPS.replace(protocol=Counts, horizon="1s", faults=[
         {"at": "1ms", "power-loss": "node-0", "duration": "1ms"},

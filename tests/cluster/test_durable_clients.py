@@ -83,7 +83,6 @@ def test_nor_is_a_request_that_gets_its_number_after_a_crash() -> None:
     assert run.verdict == "ok"
 
 
-@pytest.mark.lengthy
 def test_a_sweep_counts_no_outage_after_a_request_is_given_up() -> None:
     from paxos_des.sweep import sweep  # noqa: PLC0415 - it is slow to import
 

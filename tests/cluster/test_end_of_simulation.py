@@ -4,7 +4,7 @@ import asyncio
 import gc
 
 import pytest
-from garbage import only_new_garbage
+from garbage import no_collections, only_new_garbage
 from schedulers import InOrderScheduler
 
 from paxos_des import ChoiceSource, InputError, Node, Program, Scenario, Simulation, Trace, simulate
@@ -118,7 +118,7 @@ def test_an_interrupted_tool_leaves_no_node_to_the_garbage_collector(tool, kind,
     monkeypatch.setattr(Notes, "running", ())
     monkeypatch.setattr(Notes, "error", KeyboardInterrupt)
 
-    with only_new_garbage():
+    with no_collections():
         with pytest.raises(KeyboardInterrupt):
             TOOLS[tool](failure, events)
 

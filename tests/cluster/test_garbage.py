@@ -1,12 +1,10 @@
 """A run is freed when its last user is gone: nothing is left for the garbage collector to find."""
 
-import pytest
 from garbage import garbage_of
 
 from paxos_des import Scenario, simulate
 
 
-@pytest.mark.lengthy
 def test_a_run_leaves_no_garbage() -> None:
     for name in Scenario.names():
         scenario = Scenario.named(name)

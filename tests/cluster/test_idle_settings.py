@@ -258,7 +258,6 @@ IDLE = {"fsync": "1ms", "pump_wait": "1ms"}
 
 
 @pytest.mark.parametrize("jobs", [1, 2])
-@pytest.mark.slow
 def test_fuzz_and_sweep_warn_once(jobs):
     from paxos_des.sweep import sweep  # noqa: PLC0415 - it is slow to import
 
@@ -270,7 +269,6 @@ def test_fuzz_and_sweep_warn_once(jobs):
     assert len(said_by(sweep, {"pump": ["plain", "adversarial"]}, scenario, **options)) == 1
 
 
-@pytest.mark.slow
 def test_fuzz_is_silent_if_some_run_uses_a_setting(tmp_path):
     class Seldom(Talks):
         def on_start(self):
@@ -300,7 +298,6 @@ def test_run_prints_one_line_and_keeps_its_exit_code():
     )
 
 
-@pytest.mark.slow
 def test_hypothesis_warns_once_and_only_of_fixed_keys():
     @settings(max_examples=5, derandomize=True, database=None, deadline=None)
     @given(runs(scenarios(requests=2, clocks=[{"node": "*", "offset": "1s"}])))

@@ -589,7 +589,6 @@ def test_a_single_node_replays_from_its_own_schedule() -> None:
         assert simulate(alone, schedule=run.schedule).digest == run.digest
 
 
-@pytest.mark.lengthy
 def test_a_run_is_the_same_again_and_from_its_own_schedule() -> None:
     own = Scenario.named("own").replace(protocol=Counter)
     for seed in range(5):
@@ -683,7 +682,6 @@ def test_an_unknown_name_is_refused_without_listing_the_users_classes() -> None:
     assert "Counter" not in str(refused.value)
 
 
-@pytest.mark.slow
 def test_a_failure_is_replayed_from_any_folder_and_whatever_the_order_of_sets(
     tmp_path: Path,
 ) -> None:

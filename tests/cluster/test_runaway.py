@@ -29,7 +29,6 @@ def scenario(protocol, **keys):
     return Scenario(protocol=protocol, **small | keys)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("name", "handler"),
     [
@@ -77,7 +76,6 @@ print(gc.isenabled(), "handler_stack" in callers)
 """
 
 
-@pytest.mark.slow
 def test_a_garbage_collection_does_not_crash_the_thread_that_looks_for_loops():
     done = subprocess.run(
         [sys.executable, "-c", COLLECTS_OFTEN], cwd=Path(__file__).parents[2],
@@ -121,7 +119,6 @@ def test_a_run_that_begins_during_another_one_leaves_the_real_clock():
     assert time.monotonic is real
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("name", ["Storm", "ToItself", "SendsForever", "Ticks"])
 def test_a_storm_is_a_violation_that_replays(name):
     run = simulate(scenario(getattr(nodes, name), grace_period="1s", handler_cpu_limit="3s"))
@@ -137,7 +134,6 @@ def test_a_higher_limit_lets_the_run_end():
     assert simulate(busy.replace(event_limit=10_000)).verdict == "ok"
 
 
-@pytest.mark.lengthy
 def test_many_requests_and_many_short_handlers_are_no_runaway():
     busy = scenario(nodes.Works, requests=3_000, nodes=1, delay="1us", params={"rounds": 3_000})
     assert simulate(busy).verdict == "ok"
@@ -147,7 +143,6 @@ def test_time_without_the_processor_does_not_count():
     assert simulate(scenario(nodes.Waits)).verdict == "ok"
 
 
-@pytest.mark.lengthy
 def test_time_under_a_debugger_does_not_count():
     slow = scenario(nodes.Works, handler_cpu_limit="1ms", params={"rounds": 300_000})
     before = sys.gettrace()
@@ -165,7 +160,6 @@ def test_output_has_node_and_time_and_appears_once(capsys, caplog):
     assert caplog.messages == ["[5 ms node-0] logs 0"]
 
 
-@pytest.mark.lengthy
 def test_a_search_drops_the_output(capsys, caplog):
     assert fuzz(scenario(nodes.Talks, nodes=1), range(2)).schedules == 2
 
@@ -200,7 +194,6 @@ def options(name):
     return ["--protocol", f"{nodes.__file__}:{name}", *limits, "--jobs", "2"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["Catches", "Storm"])
 def test_fuzz_stops_at_a_runaway_and_saves_a_failure_that_replays(name, tmp_path):
     code, _, told = in_process("fuzz", *options(name), "--seeds", "0:1000", "--out", str(tmp_path))
@@ -217,7 +210,6 @@ def test_shrinking_does_not_lower_the_limits():
     assert not {"event_limit", "handler_cpu_limit_us"} & {*numeric_keys(scenario(nodes.Loop))}
 
 
-@pytest.mark.slow
 def test_a_sweep_counts_endless_loops_as_violated(tmp_path):
     plan = ["--vary", "nodes=3,5", "--quick", "--out", str(tmp_path)]
     code, out, _ = in_process("sweep", *options("Loop"), *plan)
@@ -226,7 +218,6 @@ def test_a_sweep_counts_endless_loops_as_violated(tmp_path):
     assert "4 violated" in out
 
 
-@pytest.mark.slow
 def test_hypothesis_reports_an_endless_loop():
     tried = set()
 
@@ -245,7 +236,6 @@ def slow_or_endless(**keys):
     return scenario(nodes.SlowOrEndless, handler_cpu_limit="500ms", nodes=1, clients=1, **keys)
 
 
-@pytest.mark.slow
 def test_a_slow_pass_of_a_loop_that_was_once_endless_is_no_violation():
     run = simulate(slow_or_endless(requests=2, max_in_flight=1))
 
@@ -254,7 +244,6 @@ def test_a_slow_pass_of_a_loop_that_was_once_endless_is_no_violation():
     assert simulate(run.scenario).digest == run.digest
 
 
-@pytest.mark.slow
 def test_shrinking_does_not_turn_an_endless_loop_into_a_slow_one():
     failure = Failure.of(slow_or_endless(requests=2, max_in_flight=1), (), "no-exceptions")
 

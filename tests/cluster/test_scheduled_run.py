@@ -44,7 +44,6 @@ def assert_is_timed_too(run: ScheduledRun) -> None:
     assert not again.unused_overrides
 
 
-@pytest.mark.lengthy
 def test_the_timed_network_replays_scheduled_runs() -> None:
     for name, scenario in SCENARIOS.items():
         for seed in range(SEEDS[name]):
@@ -54,8 +53,6 @@ def test_the_timed_network_replays_scheduled_runs() -> None:
             )
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_the_timed_network_replays_scheduled_runs_of_every_scenario() -> None:
     for name in Scenario.names():
         scenario = Scenario.named(name)

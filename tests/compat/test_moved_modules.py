@@ -69,7 +69,6 @@ def test_a_module_that_never_was_is_not_found():
         import_module("paxos_des.fuzz.nothing")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "program",
     [

@@ -6,7 +6,6 @@ from math import inf, sqrt
 from pathlib import Path
 
 import pandas as pd
-import pytest
 from scipy.stats import t
 from sizes import sized
 from theory.independent import sweep_independently
@@ -105,8 +104,6 @@ def test_each_latency_in_regions_is_the_order_statistic_of_the_acceptors_that_ar
         assert latencies_of(run) == set(expected)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_availability_at_random_is_that_of_the_markov_chain_jointly_at_30_points() -> None:
     replications, wrong_ms = sized(ci=(4, (600, 1_500)), full=(40, (900, 1_100)))
     plan = read_plan(FOLDER / "at-random.toml") | {"replications": replications}

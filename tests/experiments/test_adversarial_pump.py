@@ -39,7 +39,6 @@ def test_delays_have_the_mean_that_the_plan_names() -> None:
         assert mean_us == pytest.approx(mean_ms * 1_000, rel=0.001), point.cells
 
 
-@pytest.mark.slow
 def test_the_adversarial_pump_has_the_mean_that_the_plan_names() -> None:
     for delivery, mean_ms, point in points():
         if delivery == "adversarial":
@@ -73,7 +72,7 @@ def test_latencies_are_as_expected_and_longer_under_the_adversary() -> None:
             assert means.mean() == pytest.approx(expected, abs=4 * error), name
 
 
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_the_program_of_2009_disagrees_under_every_delivery(tmp_path: Path) -> None:
     plan = read_plan(FOLDER / "program-of-2009.toml")
 

@@ -16,7 +16,6 @@ from experiments.bench.table import Result, missed, two_digits
 from paxos_des import Scenario, simulate
 
 
-@pytest.mark.slow
 def test_the_quick_form_prints_every_row(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
@@ -35,7 +34,6 @@ def test_the_quick_form_prints_every_row(
     assert [row["values"] for row in rows if row["row"] == "growth"] == [100, 400]
 
 
-@pytest.mark.slow
 def test_the_program_on_stock_simpy_sends_and_chooses_the_same() -> None:
     scenario = Scenario.named("2009")
 

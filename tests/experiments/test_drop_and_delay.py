@@ -23,6 +23,7 @@ def table() -> pd.DataFrame:
     return pd.read_parquet(FOLDER / "results" / "plan.parquet")
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_losses_and_delays_make_requests_slower() -> None:
     vary = PLAN["vary"] | {"drop": [0, 0.2]}
 
@@ -87,8 +88,7 @@ def test_common_random_numbers_make_differences_precise(table: pd.DataFrame) -> 
             assert ratio(runs, column, 0.04, 0.05, by="drop") < RATIO_MAX, (delay, column)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_common_random_numbers_help_less_in_long_runs() -> None:
     """Each additional loss changes the random numbers that follow on its link."""
     scenario = PLAN["scenario"].replace(delay="exponential 5ms")

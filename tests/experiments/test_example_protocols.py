@@ -10,7 +10,6 @@ OWN = Scenario.named("own").replace(requests=10)
 
 
 @pytest.mark.parametrize("protocol", [Paxos, Register])
-@pytest.mark.lengthy
 def test_a_correct_protocol_passes(protocol: type[Node]) -> None:
     scenario = OWN.replace(protocol=protocol)
 

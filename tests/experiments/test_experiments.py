@@ -16,7 +16,6 @@ from experiments.arguments import positive
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.slow
 def test_a_wrong_argument_is_refused_in_one_line() -> None:
     done = subprocess.run(
         command("seeds.run", "duel", "0"), cwd=ROOT, capture_output=True, text=True, check=False
@@ -27,7 +26,6 @@ def test_a_wrong_argument_is_refused_in_one_line() -> None:
     assert "Traceback" not in done.stderr
 
 
-@pytest.mark.slow
 def test_an_interrupt_ends_an_experiment_and_its_children_in_one_line() -> None:
     """In a group of its own, as a terminal would have it: all of it hears the interrupt."""
     with subprocess.Popen(

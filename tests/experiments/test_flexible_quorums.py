@@ -78,7 +78,6 @@ def longer(n: int, k: int) -> Moments:
     return Moments(sized(ci=1.05, full=1.01) * mean, variance)
 
 
-@pytest.mark.lengthy
 def test_phase_2_takes_the_kth_fastest_of_n_round_trips() -> None:
     """A chi-square test at 99.9 %."""
     pairs = [(3, 2), (5, 1), (5, 3), (7, 7), (9, 5)]
@@ -90,8 +89,6 @@ def test_phase_2_takes_the_kth_fastest_of_n_round_trips() -> None:
         assert chi_square(times, other) > 10 * bound
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_phase_2_takes_the_kth_fastest_of_n_jointly_at_all_24_pairs() -> None:
     """The same with 500 or 10,000 slots for each pair, which show a difference of 5 % or 1 %."""
     replications = sized(ci=2, full=40)
@@ -105,7 +102,6 @@ def test_phase_2_takes_the_kth_fastest_of_n_jointly_at_all_24_pairs() -> None:
     assert chi_square(times, longer) > bound
 
 
-@pytest.mark.lengthy
 def test_a_leader_needs_phase_2_quorums_and_a_new_one_both() -> None:
     scenario = Scenario(
         acceptors=ACCEPTORS, leaders=1, arrivals="open", interarrival_min="100ms",
@@ -138,8 +134,6 @@ def latency_after_a_crash(k: int, failed: int) -> float:
     return 2 + float(waits) + moments(left, k, sum_of_two).mean
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_a_new_leader_needs_the_time_of_its_phase_1_quorum() -> None:
     scenario = read_plan(FOLDER / "phase-2.toml")["scenario"].replace(
         leaders=2, initial_primaries=["leader-0"], first_contact="leader-0", heartbeats="on",

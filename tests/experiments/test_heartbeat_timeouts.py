@@ -19,7 +19,6 @@ def timeout_us(cell: str) -> int:
 
 
 @pytest.mark.parametrize("rate", [1, 1.05, 1.5])
-@pytest.mark.lengthy
 def test_a_crashed_leader_is_replaced_a_timeout_after_its_last_heartbeat(rate: float) -> None:
     """A fast clock makes the timeout shorter."""
     plan = read_plan(FOLDER / "crash.toml")

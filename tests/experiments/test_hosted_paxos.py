@@ -30,7 +30,6 @@ def test_its_learner_learns_two_values(monkeypatch: pytest.MonkeyPatch) -> None:
     assert len({str(entry["value"]) for entry in run.trace if entry["event"] == "learn"}) == 2
 
 
-@pytest.mark.slow
 def test_fuzzing_finds_the_bug() -> None:
     runs = (simulate(SCENARIO, seed=seed, record="nothing") for seed in range(5_000))
 

@@ -79,7 +79,5 @@ def test_a_script_shows_the_bug_and_the_correct_broker_passes_it(bug):
     assert len(correct.stats.reply_us) == sum("request" in fault for fault in faults)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_the_correct_broker_passes_a_search():
     assert fuzz(CORRECT, range(sized(ci=8, full=5000))).verdict == "ok"

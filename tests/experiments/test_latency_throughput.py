@@ -26,7 +26,6 @@ def test_the_model_gives_the_capacity_and_the_latency_at_a_low_load(plan):
         assert low.mean_us == pytest.approx(model.latency_us(low.Index), rel=0.1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("plan", BATCH_SIZES)
 def test_a_new_run_gives_the_saved_result(plan):
     wanted = read_plan(FOLDER / f"{plan}.toml")

@@ -16,7 +16,7 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 
-needs_pyraftlog = pytest.mark.skipif(not find_spec("pyraftlog"), reason="make slow installs it")
+needs_pyraftlog = pytest.mark.skipif(not find_spec("pyraftlog"), reason="make extras installs it")
 
 
 @pytest.fixture(autouse=True)
@@ -29,13 +29,12 @@ def in_repository(monkeypatch):
     [
         ("pysyncobj/partial-snapshot", "next_node_idx"),
         ("pysyncobj/interrupted-compaction", "next_node_idx"),
-        pytest.param("raftos/lost-entry", "request_vote", marks=pytest.mark.slow),
+        pytest.param("raftos/lost-entry", "request_vote", marks=pytest.mark.extras),
         pytest.param(
-            "pyraftlog/lost-entry", "append_response", marks=(pytest.mark.slow, needs_pyraftlog)
+            "pyraftlog/lost-entry", "append_response", marks=(pytest.mark.extras, needs_pyraftlog)
         ),
     ],
 )
-@pytest.mark.lengthy
 def test_a_saved_failure_occurs_again_and_shows_the_messages_of_its_library(name, message):
     failure = Failure.load(f"experiments/{name}.json")
     run = failure.replay()
@@ -43,13 +42,12 @@ def test_a_saved_failure_occurs_again_and_shows_the_messages_of_its_library(name
     assert run.stats.messages[message] > 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [
         "pysyncobj/snapshots",
         "pysyncobj/compaction",
-        "raftos/faults",
+        pytest.param("raftos/faults", marks=pytest.mark.extras),
         pytest.param("pyraftlog/faults", marks=needs_pyraftlog),
     ],
 )
@@ -62,19 +60,16 @@ def test_a_schedule_replays_in_a_process_with_another_hash_seed(name):
             assert process.repeat(request).digest == run.digest
 
 
-@pytest.mark.slow
 def test_pysyncobj_survives_crashes_without_snapshots():
     scenario = Scenario.load("experiments/pysyncobj/crashes.toml")
     assert {simulate(scenario, seed=seed).verdict for seed in range(8)} == {"ok"}
 
 
-@pytest.mark.slow
 def test_both_writes_are_lost_without_the_simulator():
     command = [sys.executable, "experiments/pysyncobj/confirm.py"]
     assert subprocess.check_output(command, text=True, timeout=600).count("missing ['lost']") == 2
 
 
-@pytest.mark.slow
 def test_pysyncobj_answers_requests_with_its_own_thread():
     scenario = Scenario.load("experiments/pysyncobj/crashes.toml")
     run = simulate(scenario.replace(protocol=f"{scenario.protocol}WithThread"), seed=0)
@@ -124,7 +119,6 @@ def output_of(*arguments, env=None):
     return subprocess.check_output([sys.executable, *arguments], text=True, timeout=600, env=env)
 
 
-@pytest.mark.slow
 @needs_pyraftlog
 def test_a_repaired_pyraftlog_passes_the_saved_failure(repaired):
     source = (
@@ -134,14 +128,12 @@ def test_a_repaired_pyraftlog_passes_the_saved_failure(repaired):
     assert output_of("-c", source, env=repaired) == "ok\n"
 
 
-@pytest.mark.slow
 @needs_pyraftlog
 def test_pyraftlog_loses_an_entry_without_the_simulator_until_it_is_repaired(repaired):
     assert "missing ['lost']" in output_of("experiments/pyraftlog/confirm.py")
     assert "missing []" in output_of("experiments/pyraftlog/confirm.py", env=repaired)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("bugs", "verdicts"), [("A", "ok violated"), ("AB", "ok ok")])
 def test_each_failure_of_pysyncobj_passes_once_its_bug_is_repaired(tmp_path, bugs, verdicts):
     repairs = [("syncobj.py", REPAIRS_OF_PYSYNCOBJ[bug]) for bug in bugs]

@@ -89,7 +89,6 @@ def test_an_optimisation_passes_the_script_of_its_twin(pair):
     assert (run.verdict, run.stats.answered) == ("ok", run.scenario.total_requests)
 
 
-@pytest.mark.lengthy
 def test_names_of_classes_select_their_pairs(monkeypatch, capsys):
     monkeypatch.setattr("experiments.optimisations.run.TWIN_SEEDS", 1)
     monkeypatch.setattr("sys.argv", ["run", "--seeds", "1", "WaitsForSuccessor"])
@@ -106,8 +105,6 @@ def test_an_unknown_class_is_refused(monkeypatch):
         main()
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @each_of(DEPARTING)
 def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety(pair):
     seeds = sized(ci=70, full=300)  # not each schedule in which it fires breaks a rule
@@ -118,8 +115,6 @@ def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety
     assert report.never_reached == []
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @each_of(CONFORMING)
 def test_any_other_optimisation_fires_and_passes_safety(pair):
     report = search(pair.keys(pair.safe), SEEDS, pair.checks)
@@ -128,16 +123,12 @@ def test_any_other_optimisation_fires_and_passes_safety(pair):
     assert not any(report.skipped[law] == report.schedules for law in LAWS)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @each_of(CONFORMING)
 def test_any_other_optimisation_breaks_no_classic_rule(pair):
     """So few seeds may miss a mark, so the verdict may be "unknown"."""
     assert search(pair.keys(pair.safe), sized(ci=6, full=300)).bugs == ()
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @each_of([pair for pair in PAIRS if pair not in ONLY_BY_SCRIPT])
 def test_a_twin_is_found(pair):
     first_seed = sized(ci=FOUND_LATE.get(pair.title, 0), full=0)
@@ -147,7 +138,6 @@ def test_a_twin_is_found(pair):
     assert row_of(pair)["twin: safety"].startswith(f"`{report.bugs[0].failure.check}`")
 
 
-@pytest.mark.slow
 @pytest.mark.snapshot
 def test_the_commands_of_the_page_do_what_it_says(tmp_path, pytestconfig):
     shutil.copytree(HERE, tmp_path / HERE.relative_to(ROOT))

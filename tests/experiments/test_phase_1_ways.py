@@ -20,7 +20,6 @@ def assert_expected_messages(table: pd.DataFrame) -> None:
         assert row["messages"] / row["chosen"] == messages_per_command(**keys), keys
 
 
-@pytest.mark.lengthy
 def test_each_run_sends_the_expected_number_of_messages() -> None:
     plan = read_plan(FOLDER / "one-leader.toml")
 
@@ -38,7 +37,6 @@ def test_a_stable_leader_needs_one_round_trip_instead_of_two() -> None:
         assert row["per-slot"] / row["stable"] == pytest.approx(2, abs=0.05), acceptors
 
 
-@pytest.mark.slow
 def test_competing_stable_leaders_are_slower() -> None:
     plan = read_plan(FOLDER / "two-leaders.toml")
     plan["vary"]["requests_per_second"] = {

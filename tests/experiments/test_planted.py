@@ -46,7 +46,6 @@ def test_an_edit_keeps_the_precedence_and_the_numbers_of_other_lines():
     assert replaced(source, call, "1 + 2") == "x = 'µ', 2 * (1 + 2\n)\ny = 1\n"
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_each_mistake_is_another_valid_program_with_a_name_of_its_own(protocol):
     mistakes = mistakes_of(protocol)
@@ -98,7 +97,6 @@ def left_out(protocol, statement):
     return next(one for one in mistakes_of(protocol) if (one.old, one.new) == (statement, "pass"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("protocol", "statement", "outcome"),
     [
@@ -115,7 +113,6 @@ def test_a_mistake_gets_its_outcome(protocol, statement, outcome):
     assert (result.overrides is not None) == (outcome in (Outcome.UNSAFE, Outcome.STUCK))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("scenario", ["own", "lasting"])
 def test_the_protocol_of_processes_is_correct(scenario):
     file, class_name = PROTOCOLS["processes"]
@@ -123,7 +120,6 @@ def test_the_protocol_of_processes_is_correct(scenario):
     assert fuzz(scenario, 60, protocol=f"{file}:{class_name}").verdict == "ok"
 
 
-@pytest.mark.lengthy
 def test_built_in_bugs_are_counted_as_found_or_not(capsys):
     assert built_in.main(["volatile-vote", "refuses-higher-accept", "--seconds", "2"]) == 0
 
@@ -132,7 +128,6 @@ def test_built_in_bugs_are_counted_as_found_or_not(capsys):
     assert "Found 1 of 2" in printed
 
 
-@pytest.mark.lengthy
 def test_the_summary_of_a_planted_mistake_runs_its_method():
     mistake = left_out("raft", "self.current_term, self.voted_for = (term, candidate)")
 

@@ -17,7 +17,6 @@ OVERRIDES_MAX = 12
 
 
 @pytest.mark.parametrize("scenario", [Scenario.named("own"), FAULTS], ids=lambda one: one.name)
-@pytest.mark.lengthy
 def test_raft_is_correct_under_faults(scenario: Scenario) -> None:
     raft = scenario.replace(protocol=f"{FOLDER}/raft.py:Raft")
 
@@ -26,7 +25,7 @@ def test_raft_is_correct_under_faults(scenario: Scenario) -> None:
     assert {run.verdict for run in runs} == {"ok"}
 
 
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_random_timeouts_prevent_split_votes() -> None:
     plan = read_plan(ROOT / "experiments" / "raft-elections" / "randomness.toml")
     ranges = plan["vary"]["election_timeout"]
@@ -42,7 +41,6 @@ def test_random_timeouts_prevent_split_votes() -> None:
     assert 140_000 < times["estimate"][300] < 200_000
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("protocol", "check", "seed"),
     [
@@ -64,8 +62,6 @@ def test_a_mistake_is_found_and_shrunk(protocol: str, check: str, seed: int) -> 
     assert len(report.bugs[0].failure.schedule) <= OVERRIDES_MAX
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_the_commands_of_its_page_pass_raft_and_find_the_mistakes(tmp_path):
     shutil.copytree(FOLDER, tmp_path / "experiments" / "raft")
     page = (FOLDER / "README.md").read_text(encoding="utf-8").replace("```text\n$", "```console\n$")

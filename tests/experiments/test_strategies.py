@@ -18,7 +18,6 @@ FOUND = Result("ignores-accepted-values", "pct", 0, 7, found=True, cpu_s=0.5, ch
 GIVEN_UP = replace(FOUND, schedules=100, found=False, checks="")
 
 
-@pytest.mark.lengthy
 def test_a_search_can_be_repeated_and_its_failure_shrunk() -> None:
     first, second = (
         search(
@@ -94,7 +93,6 @@ def test_a_name_that_looks_like_a_formula_is_saved_as_text(tmp_path):
     assert [one.mutant for one in run.read(tmp_path / "searches.csv")] == ["=1+1"]
 
 
-@pytest.mark.lengthy
 def test_the_benchmark_resumes_with_what_is_missing(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -113,7 +111,6 @@ def test_the_benchmark_resumes_with_what_is_missing(
     assert names == ["results.md", "searches.csv"]
 
 
-@pytest.mark.slow
 def test_a_schedule_is_replaced_only_by_a_smaller_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -28,7 +28,6 @@ def test_without_a_crash_transactions_are_committed_or_aborted() -> None:
     assert {one.result for run in runs for one in run.client_history} >= {"commit", "abort"}
 
 
-@pytest.mark.lengthy
 def test_the_blocking_run_is_found_shrunk_and_replayed(tmp_path: Path) -> None:
     runs = (simulate(CRASHES, seed=seed) for seed in range(20))
     blocked = next(run for run in runs if run.verdict == "violated")

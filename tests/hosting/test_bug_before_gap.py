@@ -39,7 +39,6 @@ def _in_a_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-@pytest.mark.slow
 def test_a_violation_before_the_gap_of_its_run_is_shrunk(tmp_path):
     (tmp_path / "register.py").write_text(REGISTER.format(kept="None"))
     code, printed, _ = in_process(*SEARCH, "0:1")
@@ -52,7 +51,6 @@ def test_a_violation_before_the_gap_of_its_run_is_shrunk(tmp_path):
     assert is_possible(found)
 
 
-@pytest.mark.lengthy
 def test_without_the_violation_the_gap_ends_the_search(tmp_path):
     (tmp_path / "register.py").write_text(REGISTER.format(kept="state"))
     code, _, complaint = in_process(*SEARCH, "0:1")
@@ -61,7 +59,6 @@ def test_without_the_violation_the_gap_ends_the_search(tmp_path):
     assert "uses a subprocess" in complaint
 
 
-@pytest.mark.slow
 def test_the_gap_of_a_later_seed_does_not_hide_a_bug(tmp_path):
     source = REGISTER.format(kept="state")
     source += "        assert request.number or self.random.random() < 0.2\n"

@@ -86,7 +86,6 @@ class Hello(NamedTuple):
     pass
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("strategy", ["random-delays", "pct"])
 @pytest.mark.parametrize("to_peers", [False, True])
 def test_plain_nodes_have_contact_if_they_send_to_another(strategy, to_peers):
@@ -102,14 +101,12 @@ def test_plain_nodes_have_contact_if_they_send_to_another(strategy, to_peers):
     assert (report.no_contact is None, report.failure_bound < 1) == (to_peers, to_peers)
 
 
-@pytest.mark.lengthy
 def test_a_search_without_contact_warns_and_claims_no_bound():
     with pytest.warns(UntestedWarning, match="use node names"):
         report = fuzz(greeting(host="localhost"), range(2), strategy="random-delays", jobs=1)
     assert report.failure_bound == 1
 
 
-@pytest.mark.lengthy
 def test_the_commands_have_the_rows_also_with_jobs_and_a_journal(tmp_path):
     options = "--protocol", greeting().protocol, "--set", "transport=ordered"
     options += "--set", "nemesis=none", "--set", "horizon=1s", "--set", "params.port=8"
@@ -228,7 +225,6 @@ def test_a_handler_that_keeps_records_does_not_keep_a_socket_open(caplog):
     assert "BlockingIOError" in caplog.records[0].exc_text
 
 
-@pytest.mark.lengthy
 def test_the_exception_of_an_aiohttp_handler_is_listed():
     aiohttp = pytest.importorskip("aiohttp", reason="it is not a dependency")
     web = pytest.importorskip("aiohttp.web", reason="likewise")

@@ -50,7 +50,6 @@ def with_faults(kind, kinds, **disk_faults):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrong", "right", "kinds", "disk_faults", "words"),
     [
@@ -73,7 +72,6 @@ def test_a_mistake_is_found_and_shrunk_and_its_twin_passes(wrong, right, kinds, 
     assert simulate(mended, schedule=small.schedule).first_violation is None
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("right", [logs.Appends, logs.WritesAgain, logs.Segments])
 def test_correct_logs_survive_all_faults_of_files(right):
     scenario = with_faults(right, ["crash", "power-loss", "fsync-fails"], torn=0.9, lost_names=0.5)
@@ -105,7 +103,6 @@ def test_the_advice_to_add_a_loss_of_power_keeps_the_other_kinds(kinds):
     ("kinds", "off"),
     [(["crash"], ["fsync-fails and power-loss"]), (["power-loss", "fsync-fails"], [])],
 )
-@pytest.mark.lengthy
 def test_a_search_names_the_faults_of_files_that_are_off(kinds, off):
     scenario = with_faults(logs.Appends, kinds).replace(requests=1)
     report = fuzz(scenario, seeds=range(30), jobs=1, shrink=False)  # it varies the faults
@@ -121,7 +118,6 @@ def write_through(_):
     os.write(os.open("log", os.O_WRONLY | os.O_SYNC), b"new")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("end", [LOSS, {"at": "3s", "crash": "node-0", "duration": "1ms"}])
 @pytest.mark.parametrize("sync", [os.fsync, flush_map, write_through])
 def test_a_failed_fsync_tells_each_open_file_once_and_never_writes_the_data(sync, end):

@@ -36,7 +36,6 @@ def listings(node):
     return {"".join(one) for one in found}
 
 
-@pytest.mark.lengthy
 def test_a_folder_has_any_order_and_keeps_it():
     found = set()
     for seed in range(60):
@@ -222,7 +221,6 @@ def value_in(request, tmp_path, monkeypatch):
         ("single", "(HERE / 'state').exists(), (HERE / 'notes').exists()", (False, False)),
     ],
 )
-@pytest.mark.lengthy
 def test_a_node_reads_the_files_of_packages_and_sees_no_others(value_in, module, text, expected):
     assert value_in(module, text) == [expected]
 
@@ -244,14 +242,12 @@ def test_an_adapter_reads_its_own_source():
         ("shipped", "os.chmod(__file__, 0o600)"),
     ],
 )
-@pytest.mark.lengthy
 def test_other_uses_of_real_files_are_unknown(value_in, module, text):
     with pytest.raises(NotSimulatedError, match="the real file"):
         value_in(module, text)
 
 
 @pytest.mark.parametrize("module", ["single", "shipped"])
-@pytest.mark.lengthy
 def test_state_next_to_a_module_is_the_nodes_own(value_in, module):
     text = """[
         (file := open(HERE / 'state', 'a+')).write('x'), file.seek(0), os.fsync(file),

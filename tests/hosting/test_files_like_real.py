@@ -179,7 +179,6 @@ def drawn_calls(seed, _=None):
     return found
 
 
-@pytest.mark.lengthy
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 def test_drawn_calls(tmp_path, monkeypatch):
     for seed in range(100):

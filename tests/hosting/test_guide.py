@@ -11,7 +11,6 @@ PAGE = (Path(__file__).parents[2] / "docs" / "libraries.md").read_text(encoding=
 LIBRARY, ADAPTER = blocks("python", PAGE)
 PASSING, FAILING = (f"$ {command}" for command in commands(PAGE)[:2])
 OPTIONS = "--protocol adapter.py:Tickets --set transport=ordered --set requests=4"
-pytestmark = pytest.mark.slow
 
 
 def typed(folder, library, *commands):

@@ -98,7 +98,6 @@ def mapped_file(_=None):
 
 
 @pytest.mark.parametrize("program", [random_file_calls, higher_modules, mapped_file])
-@pytest.mark.lengthy
 def test_files(program, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     [simulated] = results_of(program)
@@ -130,7 +129,6 @@ async def syntax_error(_=None):
 
 
 @pytest.mark.parametrize("program", [timers, installed_version, syntax_error])
-@pytest.mark.lengthy
 def test_standard_library(program):
     assert results_of(program)[0] == asyncio.run(program())
 

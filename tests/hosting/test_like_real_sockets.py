@@ -125,7 +125,6 @@ def simulated_calls(seeds, kind):
     return found
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["TCP", "UDP"])
 def test_drawn_calls_give_the_same_results(kind):
     simulated = simulated_calls(range(150), kind)
@@ -189,7 +188,6 @@ async def streams(_=None):
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("program", [refused, datagrams, streams, dropped])
-@pytest.mark.lengthy
 def test_sockets(program):
     assert results_of(program)[0] == asyncio.run(program())
 

@@ -46,7 +46,6 @@ def pretend(monkeypatch):
     _parts_of.cache_clear()
 
 
-@pytest.mark.lengthy
 def test_a_library_gets_the_answers_of_linux(pretend, monkeypatch):
     monkeypatch.syspath_prepend(GUESTS)
 
@@ -65,7 +64,6 @@ def test_pysyncobj_keeps_its_digest(pretend):
     assert failure.replay().digest == on_linux
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("source", "what"), [("import os; os.absent", "os.absent"), ("import absent", "module absent")]
 )
@@ -79,7 +77,6 @@ def test_what_only_linux_may_have_is_no_bug(source, what, pretend, monkeypatch, 
         results_of(lambda _: import_module("lacking"), ["lacking"])
 
 
-@pytest.mark.lengthy
 def test_backslashes_separate_folders_only_on_windows(pretend):
     def write(_):
         Path("a").mkdir()

@@ -38,7 +38,6 @@ def real_results():
 
 @pytest.mark.parametrize("members", [{}, {"shuffles_tasks": True}, {"threads": True}], ids=str)
 @pytest.mark.filterwarnings("ignore:.*shuffles_tasks has no effect")
-@pytest.mark.lengthy
 def test_programs_give_the_same_results_as_in_plain_python(real_results, monkeypatch, members):
     monkeypatch.syspath_prepend(GUESTS)
     for name, expected in real_results.items():
@@ -148,7 +147,6 @@ def from_thread(node, request):
 
 @pytest.mark.parametrize("main", [in_own_thread, *MAINS.values()], ids=["thread", *MAINS])
 @pytest.mark.parametrize("handler", [on_same_loop, from_thread, HANDLERS["run"]])
-@pytest.mark.lengthy
 def test_likewise_with_threads(main, handler):
     assert_all_answered(program(main, on_request=handler, threads=True))
 
@@ -178,7 +176,6 @@ server = loop.run_until_complete(asyncio.start_server(echo, port=7000))
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("threads", [False, True])
 @pytest.mark.parametrize("end", ["", "loop.run_forever()"])
-@pytest.mark.lengthy
 def test_a_module_runs_the_loop_when_it_is_imported(library, is_async, threads, end):
     async def main(_):
         task, loop = asyncio.current_task(), import_module("guest").loop
@@ -292,7 +289,6 @@ class LockedTickets(Tickets):
             await super().on_request(request)
 
 
-@pytest.mark.lengthy
 def test_a_request_that_comes_during_a_job_is_found_and_its_twin_passes():
     keys = ASKING | {"delay": "uniform 1ms 5ms"}
     buggy, twin = scenario_of(Tickets, **keys), scenario_of(LockedTickets, **keys)
@@ -348,7 +344,6 @@ def test_after_a_crash_nothing_has_an_effect(library, capfd, caplog):
     assert not os.path.exists("cleaned")  # noqa: PTH110
 
 
-@pytest.mark.lengthy
 def test_run_app_of_aiohttp_serves():
     def main(_):
         from aiohttp import web

@@ -153,7 +153,6 @@ def test_a_live_cluster_judges_a_kept_task(then, count):
     assert len(cluster.judge()) == count
 
 
-@pytest.mark.lengthy
 def test_the_failure_of_a_kept_task_is_shrunk_and_shown(tmp_path):
     scenario = keeping(go_on, faults=[{"at": "2s", "pause": "node-0", "duration": "1s"}])
     small = shrink(Failure.of(scenario, (), "no-exceptions")).failure

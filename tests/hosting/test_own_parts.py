@@ -37,7 +37,6 @@ class Audits(Program):
         assert not self.seen
 
 
-@pytest.mark.lengthy
 @pytest.mark.filterwarnings("ignore:no node ever reached another")
 def test_a_handler_gets_the_records_of_its_node_as_they_were_made():
     scenario = scenario_of(Audits, nodes=2, requests=2, horizon="200ms")

@@ -16,7 +16,6 @@ from paxos_des.search.failures.fresh_process import RunRequest
 from paxos_des.search.failures.reproducibility import find_difference
 from paxos_des.support.text import InputWarning
 
-pytestmark = pytest.mark.lengthy
 CRASH = [{"at": "2s", "crash": "node-0", "duration": "1ms"}]
 START = """
 import builtins, codecs, copy, copyreg, csv, fractions, gettext, io, json, logging, mimetypes, os

@@ -133,7 +133,6 @@ def after(fault, steps, done, seed, disk_faults):
     return first
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("fault", "disk_faults"),
     [("crash", FAULTS), ("power-loss", {}), ("power-loss", {"torn": 0.8}), ("power-loss", FAULTS)],
@@ -173,7 +172,6 @@ def put(name, data, mode="wb", *, syncs=True):
         sync(name)
 
 
-@pytest.mark.lengthy
 def test_files_keep_any_start_of_their_appends_independently():
     def append():
         put("a", b"12", syncs=False)
@@ -183,13 +181,11 @@ def test_files_keep_any_start_of_their_appends_independently():
     assert states_after(append, {"torn": 0.7}) == {(("a", a), ("b", b)) for a, b in starts}
 
 
-@pytest.mark.lengthy
 def test_a_truncation_can_be_kept_without_the_new_content():
     found = states_after(lambda: (put("a", b"old"), put("a", b"n", syncs=False)), {"torn": 0.9})
     assert found == {(("a", content),) for content in (b"old", b"", b"n")}
 
 
-@pytest.mark.lengthy
 def test_an_overwrite_is_torn_only_between_sectors_and_its_pages_have_no_order():
     def overwrite():
         put("a", bytes(8192))
@@ -199,7 +195,6 @@ def test_an_overwrite_is_torn_only_between_sectors_and_its_pages_have_no_order()
     assert found == {b"\0\0\0\0", b"ab\0\0", b"\0\0cd", b"abcd"}
 
 
-@pytest.mark.lengthy
 def test_a_file_that_moves_between_folders_is_always_in_one_of_them():
     def move():
         os.mkdir("old")
@@ -212,7 +207,6 @@ def test_a_file_that_moves_between_folders_is_always_in_one_of_them():
     assert states_after(move, {"lost_names": 0.3}) == {(("old/a", b"x"),), (("new/a", b"x"),)}
 
 
-@pytest.mark.lengthy
 def test_a_removal_can_be_kept_although_an_earlier_creation_is_lost():
     def replace():
         put("old", b"")

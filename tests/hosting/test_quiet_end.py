@@ -3,8 +3,6 @@
 import subprocess
 import sys
 
-import pytest
-
 SCRIPT = """
 import asyncio, gc, logging, socket, sys, traceback, warnings, weakref
 from importlib.util import find_spec
@@ -87,11 +85,9 @@ def output_of(folder, *arguments):
     return done.stdout
 
 
-@pytest.mark.lengthy
 def test_only_living_nodes_print_up_to_the_exit_of_the_process(tmp_path):
     assert output_of(tmp_path, "-W", "always") == ""
 
 
-@pytest.mark.lengthy
 def test_pytest_finds_no_warning_and_no_unraisable_exception(tmp_path):
     assert "1 passed in" in output_of(tmp_path, "-m", "pytest", "-sq", "-W", "error")

@@ -79,7 +79,6 @@ VALUES = st.recursive(
 )
 
 
-@pytest.mark.lengthy
 @settings(max_examples=40, derandomize=True)
 @given(st.lists(VALUES.map(lambda value: {"value": value}), min_size=1, max_size=3))
 def test_any_values_of_msgpack_are_told_apart(values):
@@ -124,7 +123,6 @@ def test_an_override_of_the_disk_names_the_change(failure):
     assert "files[" not in said
 
 
-@pytest.mark.lengthy
 def test_the_page_has_the_words_but_not_their_markup(failure):
     run = failure.replay()
     steps = "\n".join("".join(step.text) for step in tell(run).steps)
@@ -134,7 +132,6 @@ def test_the_page_has_the_words_but_not_their_markup(failure):
     assert "</script><b>" not in page_of(run)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("is_trace", [False, True])
 def test_show_decodes_a_failure_and_a_trace(failure, tmp_path, is_trace):
     file = tmp_path / "trace.jsonl" if is_trace else SAVED

@@ -45,7 +45,6 @@ def _results_of_ordinary_code(_=None):
 
 
 @pytest.mark.parametrize("libraries", [[], ["pydantic", "yaml", "msgpack"]])
-@pytest.mark.lengthy
 def test_ordinary_code_has_the_same_results_as_in_plain_python(monkeypatch, libraries):
     monkeypatch.syspath_prepend(GUESTS)
     plain = _results_of_ordinary_code()
@@ -53,7 +52,6 @@ def test_ordinary_code_has_the_same_results_as_in_plain_python(monkeypatch, libr
     assert results_of(_results_of_ordinary_code, ["ordinary_code", *libraries]) == [plain]
 
 
-@pytest.mark.lengthy
 def test_each_way_to_make_a_set_keeps_the_order(host):
     source = """
         import copy, dataclasses, functools, pickle
@@ -80,7 +78,6 @@ def test_each_way_to_make_a_set_keeps_the_order(host):
     assert host(source) == {"qwertzuiopasdf"}
 
 
-@pytest.mark.lengthy
 def test_the_pickle_of_a_set_is_that_of_saved_failures(host):
     data = host("import pickle\ndef main(): return pickle.dumps({7}, 2)")
     name = b"cpaxos_des.hosting.stable_set\nStableSet\n"
@@ -88,7 +85,6 @@ def test_the_pickle_of_a_set_is_that_of_saved_failures(host):
     assert pickle.loads(data) == {7}  # noqa: S301
 
 
-@pytest.mark.lengthy
 def test_now_has_the_offset_that_its_zone_chooses(host):
     source = """
         from datetime import UTC, datetime, timedelta, timezone, tzinfo
@@ -101,7 +97,6 @@ def test_now_has_the_offset_that_its_zone_chooses(host):
     assert host(source) == -1e-6  # the time of one read
 
 
-@pytest.mark.lengthy
 def test_the_name_of_a_stand_in_does_not_depend_on_its_folder(host):
     source = """
         import pickle, socket
@@ -113,7 +108,6 @@ def test_the_name_of_a_stand_in_does_not_depend_on_its_folder(host):
     assert is_same
 
 
-@pytest.mark.lengthy
 def test_a_reply_keeps_the_order_of_a_set_and_of_its_subclass(host):
     source = "class Sub(set): pass\ndef main(): return set('qwertz'), Sub('qwertz')"
     assert list(map("".join, copy_of(host(source)))) == ["qwertz"] * 2
@@ -124,7 +118,6 @@ def test_a_copy_keeps_the_class_of_a_set_whichever_was_copied_before():
         assert type(copy_of(kind("qwertz"))) is kind
 
 
-@pytest.mark.lengthy
 def test_a_shared_unpickler_refuses_all_but_sets(host):
     shared = """
         import io, pickle
@@ -146,13 +139,11 @@ EXACT = """
 """
 
 
-@pytest.mark.lengthy
 def test_shared_code_that_needs_the_exact_class_gives_no_verdict(host):
     with pytest.raises(NotSimulatedError, match=r"exact class `set`.*shared.py, line 5, in size"):
         host("from shared import size\ndef main(): size({'items': {1}})", EXACT)
 
 
-@pytest.mark.lengthy
 def test_an_unpickler_that_shared_code_defines_in_a_node_gives_no_verdict(host):
     shared = """
         import io, pickle
@@ -165,7 +156,6 @@ def test_an_unpickler_that_shared_code_defines_in_a_node_gives_no_verdict(host):
         host("from shared import clone\ndef main(): clone({1})", shared)
 
 
-@pytest.mark.lengthy
 def test_the_same_error_for_a_list_is_a_violation(host):
     with pytest.raises(AssertionError, match="not a set"):
         host("from shared import size\ndef main(): size({'items': [1]})", EXACT)
@@ -178,13 +168,11 @@ def test_the_same_error_for_a_list_is_a_violation(host):
         ("yaml", lambda yaml: yaml.CSafeLoader, r"yaml._yaml \(without it: .*CSafeLoader"),
     ],
 )
-@pytest.mark.lengthy
 def test_a_compiled_module_that_is_needed_gives_no_verdict(package, call, said):
     with pytest.raises(NotSimulatedError, match=said):
         results_of(lambda _: call(import_module(package)), [package])
 
 
-@pytest.mark.lengthy
 def test_a_second_copy_of_a_hosted_package_gives_no_verdict(host):
     source = """
         class Key: pass

@@ -81,7 +81,6 @@ def write_shared(folder, source):
     invalidate_caches()
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("folder")
 def test_finalizers_have_no_effect_up_to_the_exit():
     done = subprocess.run([sys.executable, "-c", FINALIZERS], capture_output=True, check=False)
@@ -99,7 +98,6 @@ def test_finalizers_have_no_effect_up_to_the_exit():
         "import ctypes\nunlink = ctypes.CDLL(None).unlink\ndef use(): unlink(b'state')",
     ],
 )
-@pytest.mark.lengthy
 def test_what_a_shared_module_has_stored_is_refused(folder, source):
     write_shared(folder, source)
     shared = import_module("shared")
@@ -111,7 +109,6 @@ def test_what_a_shared_module_has_stored_is_refused(folder, source):
         os.close(shared.fd)
 
 
-@pytest.mark.lengthy
 def test_a_stored_function_is_found_although_another_reference_has_gone(folder):
     everything = gc.get_objects()
     results_of(lambda _: None)
@@ -122,7 +119,6 @@ def test_a_stored_function_is_found_although_another_reference_has_gone(folder):
         results_of(lambda _: shared.mkfifo("pipe"))
 
 
-@pytest.mark.lengthy
 def test_other_files_cause_no_search_of_all_objects(folder, monkeypatch):
     searches, search = [], REAL_OBJECTS._search
     monkeypatch.setattr(REAL_OBJECTS, "_search", lambda files: searches.append(search(files)))
@@ -133,14 +129,12 @@ def test_other_files_cause_no_search_of_all_objects(folder, monkeypatch):
     assert len(searches) == 1
 
 
-@pytest.mark.lengthy
 def test_a_file_that_is_opened_again_with_the_same_descriptor_is_refused(folder):
     for _ in range(2):
         with (folder / "state").open("a") as file, pytest.raises(NotSimulatedError):
             results_of(lambda _, file=file: file.write("x"))
 
 
-@pytest.mark.lengthy
 def test_full_collections_wait_until_the_process_has_grown(monkeypatch):
     frees = []
     monkeypatch.setattr("paxos_des.hosting.process.FREE_EVERY", 0)
@@ -182,7 +176,6 @@ OPENED = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", OPENED)
 def test_a_database_from_before_the_run_is_not_changed(folder, name):
     write_shared(folder, OPENED[name])
@@ -202,7 +195,6 @@ def test_a_database_from_before_the_run_is_not_changed(folder, name):
 
 
 @pytest.mark.parametrize("is_sampled", [False, True])
-@pytest.mark.lengthy
 def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder, is_sampled, monkeypatch):
     if is_sampled:  # as if the collection took so long that it might be an endless loop
         monkeypatch.setattr("paxos_des.cluster.guard.guard.STALLED_S", 0)
@@ -232,14 +224,12 @@ def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder, is_sampled,
     assert users.read_text() == "finalized"
 
 
-@pytest.mark.lengthy
 def test_a_node_cannot_send_a_real_signal():
     send = partial(signal.raise_signal, signal.SIGINT)
     with pytest.raises(NotSimulatedError, match="raise_signal"):
         results_of(lambda _: send())
 
 
-@pytest.mark.lengthy
 def test_a_function_that_was_imported_by_name_is_simulated(folder):
     write_shared(folder, "from os import truncate")
     shared = import_module("shared")
@@ -253,7 +243,6 @@ def test_a_function_that_was_imported_by_name_is_simulated(folder):
     assert shared.truncate is os.truncate
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("source", ["open('state', 'w')", "import os; os.mkfifo('pipe')"])
 def test_the_import_of_a_shared_module_changes_no_file(folder, source):
     write_shared(folder, source)
@@ -334,7 +323,6 @@ IGNORED = [
 
 
 @pytest.mark.parametrize(("read", "change"), RESTORED + IGNORED)
-@pytest.mark.lengthy
 def test_each_setting_ends_with_the_run(read, change):
     modules = set(re.findall(r"(\w+)\.", read + " " + change)) & sys.stdlib_module_names
     names = {name: pytest.importorskip(name) for name in modules} | {"hook": hook}
@@ -405,7 +393,6 @@ if __name__ == "__main__":
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("start", sorted({"fork", "spawn"} & {*get_all_start_methods()}))
 def test_searches_change_no_real_file(folder, monkeypatch, start):
     write_shared(folder, WRITES)
@@ -416,8 +403,8 @@ def test_searches_change_no_real_file(folder, monkeypatch, start):
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("example", ["guide", "pysyncobj/snapshots.toml", "raftos/faults.toml"])
+@pytest.mark.extras
 def test_the_examples_leave_real_files_with_the_same_names(folder, example):
     if example == "guide":
         page = (ROOT / "docs" / "libraries.md").read_text(encoding="utf-8")
@@ -426,7 +413,7 @@ def test_the_examples_leave_real_files_with_the_same_names(folder, example):
         options = ["--protocol", "../adapter.py:Tickets", "--set", "transport=ordered"]
     else:
         if not find_spec(example.partition("/")[0]):
-            pytest.skip("the library is not installed")  # `make slow` installs it
+            pytest.skip("the library is not installed")  # `make extras` installs it
         options = [ROOT / "experiments" / example]
     command = [sys.executable, "-m", "paxos_des", "run", *options]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

@@ -56,7 +56,6 @@ def test_a_free_lock_of_multiprocessing_and_an_unused_context_of_tls_work(host):
     assert host(f"with multiprocessing.Lock(): return bool({CONTEXT})") == [True]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("package", "call", "what"),
     [
@@ -68,6 +67,7 @@ def test_a_free_lock_of_multiprocessing_and_an_unused_context_of_tls_work(host):
         ("gevent", "sleep(0)", "gevent"),
     ],
 )
+@pytest.mark.extras
 def test_a_package_with_compiled_sockets_can_be_imported_but_not_used(host, package, call, what):
     import_module(package)
     with refused(what):
@@ -86,7 +86,6 @@ def test_a_package_is_refused_while_a_node_first_imports_it(host, tmp_path, monk
         sys.modules.pop("uvloop", None)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "start", ["threading.Thread(target=int).start()", "_thread.start_new_thread(int, ())"]
 )

@@ -242,7 +242,6 @@ class Masters(Program):
             self.learned(self.script.won.pop(), self.name)
 
 
-@pytest.mark.lengthy
 def test_a_race_in_a_script_is_found_and_shrunk_and_its_twin_passes(monkeypatch):
     monkeypatch.syspath_prepend(Path(__file__).with_name("guests"))
     scenario = scenario_of(Masters, nodes=3, horizon="500ms")

@@ -57,7 +57,6 @@ def write(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("is_imported", [False, True])
-@pytest.mark.lengthy
 def test_stored_functions_are_simulated(write, is_imported):
     def read(_):
         module = import_module("dependency")
@@ -82,7 +81,6 @@ def test_a_shared_generator_with_a_fixed_seed_starts_anew_in_each_node(write):
     assert found == [random.Random(7).random()] * 2  # noqa: S311
 
 
-@pytest.mark.lengthy
 def test_compiled_code_gets_simulated_clocks_if_a_node_imports_their_module(write):
     write(
         "import datetime, pydantic, time\n"
@@ -94,7 +92,6 @@ def test_compiled_code_gets_simulated_clocks_if_a_node_imports_their_module(writ
     assert (entry.seconds, entry.at.year) == (1_700_000_000, 2023)
 
 
-@pytest.mark.lengthy
 def test_a_run_leaves_classes_and_stored_functions_as_they_were(write):
     def state():
         classes = map(vars, (dt.datetime, dt.date, random.Random, module.Entry, module.OWN))
@@ -107,7 +104,6 @@ def test_a_run_leaves_classes_and_stored_functions_as_they_were(write):
     assert state() == before
 
 
-@pytest.mark.lengthy
 def test_only_a_program_may_call_uuid4():
     class Plain(Node):
         def on_start(self):
@@ -133,7 +129,6 @@ def test_further_runs_do_not_search_for_stored_functions(monkeypatch):
 
 
 @pytest.mark.parametrize("kind", ["Shared", "Listed"])
-@pytest.mark.lengthy
 def test_aiohttp_has_the_simulated_clock(monkeypatch, kind):
     monkeypatch.syspath_prepend(GUESTS)
     found = []
@@ -159,7 +154,6 @@ def test_aiohttp_has_the_simulated_clock(monkeypatch, kind):
 
 
 @pytest.mark.parametrize("kind", ["Shared", "Listed"])
-@pytest.mark.slow
 def test_runs_of_aiohttp_with_a_crash_repeat_in_a_new_process(kind):
     def digests(hash_seed):
         command = [sys.executable, GUESTS / "web_service.py", kind]
@@ -172,7 +166,6 @@ def test_runs_of_aiohttp_with_a_crash_repeat_in_a_new_process(kind):
     assert digests("2") == found
 
 
-@pytest.mark.lengthy
 def test_a_fixed_seed_does_not_count_for_another_generator_of_the_module(write):
     def draw(_):
         module = import_module("dependency")

@@ -81,7 +81,6 @@ def three_connections(path, seed, pragmas):
         "PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = PERSIST; PRAGMA synchronous = OFF",
     ],
 )
-@pytest.mark.lengthy
 def test_connections_get_the_results_and_errors_of_real_files(tmp_path, pragmas):
     seeds = range(3)
     real = [three_connections(tmp_path / f"{seed}.db", seed, pragmas) for seed in seeds]
@@ -90,7 +89,6 @@ def test_connections_get_the_results_and_errors_of_real_files(tmp_path, pragmas)
     assert "database is locked" in str(real)
 
 
-@pytest.mark.lengthy
 def test_a_look_for_endless_handlers_keeps_no_lock(monkeypatch):
     monkeypatch.setattr(guard, "STALLED_S", 0)
     thread = threading.get_ident()
@@ -160,7 +158,6 @@ def counting(kinds, **params):
         ),
     ],
 )
-@pytest.mark.lengthy
 def test_a_reply_before_a_durable_commit_is_found_and_its_twin_passes(kind, wrong, right):
     runs = (simulate(counting([kind], **wrong), seed=seed) for seed in range(60))
     run = next(one for one in runs if one.first_violation)
@@ -178,7 +175,6 @@ def test_a_reply_before_a_durable_commit_is_found_and_its_twin_passes(kind, wron
         ("PRAGMA synchronous = OFF", ["crash"]),
     ],
 )
-@pytest.mark.lengthy
 def test_commits_are_atomic_and_durable(pragmas, kinds):
     scenario = counting(kinds, pragmas=pragmas)
     runs = [simulate(scenario, seed=seed) for seed in range(15)]
@@ -250,7 +246,6 @@ def test_other_files_of_sqlite_are_the_nodes_too():
     assert results_of(main) == [([7, 7], ["a?b #%41", "backup", "copy", "other"])]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("use", "what"),
     [
@@ -299,7 +294,6 @@ def in_threads(main, **keys):
     assert (run.first_violation, run.gap) == (None, None)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("timeout", "outcome"), [(2, "written"), (0.5, "database is locked")])
 def test_a_thread_waits_for_a_transaction_until_its_timeout(timeout, outcome):
     found = []
@@ -328,7 +322,6 @@ def test_a_thread_waits_for_a_transaction_until_its_timeout(timeout, outcome):
 
 
 @pytest.mark.parametrize("is_collected_outside", [False, True])
-@pytest.mark.lengthy
 def test_a_dropped_connection_gives_up_its_lock(is_collected_outside):
     def collects(_):
         gc.collect()

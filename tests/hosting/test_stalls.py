@@ -34,7 +34,6 @@ def stalls_of(run):
     return [one for one in run.trace if one.get("action") == "stall"]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("race", "after", "sentence"),
     [
@@ -91,7 +90,6 @@ class Working(Program):
     eventually = (is_idle,)
 
 
-@pytest.mark.lengthy
 def test_a_stall_that_outlasts_the_deadline_violates_no_liveness():
     keys = {"requests": 2, "liveness_deadline": "10ms", "request_timeout": "9s", "horizon": "30s"}
     runs = [simulate(scenario_of(Working, **keys), seed=seed) for seed in range(12)]

@@ -150,7 +150,6 @@ def system_choices(schedule):
         (Halves, CountedHalves, {"faults": [KILL]}, "with node-0 without a reset"),
     ],
 )
-@pytest.mark.lengthy
 def test_a_bug_shrinks_to_one_choice_of_the_system_and_its_twin_passes(kind, twin, keys, words):
     run = failing(scenario := pair(kind, **keys))
     small = shrink(Failure.of(scenario, run.schedule, "no-exceptions")).failure
@@ -287,7 +286,6 @@ class Silent(Pair):
         (Silent, True, [], True),
     ],
 )
-@pytest.mark.lengthy
 def test_a_search_says_what_splits_sends_has_done(kind, splits, untried, is_idle):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UntestedWarning)
@@ -420,7 +418,6 @@ def test_a_kill_can_come_between_two_sends_that_a_write_separates():
     assert failing(pair(Writes, faults=[KILL], fsync="1s")).verdict == "violated"
 
 
-@pytest.mark.lengthy
 def test_a_stream_ends_normally_only_after_all_that_was_sent_before_a_kept_write():
     found = []
 
@@ -486,7 +483,6 @@ def talkers(**keys):
     return pair(type("Talkers", (Talkers,), members), **keys), sent, received
 
 
-@pytest.mark.lengthy
 def test_the_bytes_of_each_connection_arrive_once_and_in_order():
     kinds = ["crash", "pause", "partition", "reset", "power-loss"]
     nemesis = {"kinds": kinds, "every": "40ms", "lasts": ["1ms", "50ms"], "until": "400ms"}
@@ -505,7 +501,6 @@ def test_the_bytes_of_each_connection_arrive_once_and_in_order():
     assert used == {"overtake", "join", "split", "split-start", "split-end", *ends}
 
 
-@pytest.mark.lengthy
 def test_without_faults_all_bytes_arrive_within_the_longest_delay():
     for seed in range(4):
         scenario, sent, received = talkers(horizon="1s")

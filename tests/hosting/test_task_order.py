@@ -46,7 +46,6 @@ def failing(kind):
     return next((run for run in runs if run.verdict != "ok"), None)
 
 
-@pytest.mark.lengthy
 def test_a_bug_shrinks_to_one_task_that_overtakes_and_its_twin_passes():
     run = failing(Committer)
     small = shrink(Failure.of(scenario_of(Committer), run.schedule, "no-exceptions")).failure
@@ -126,7 +125,6 @@ def test_sockets_that_are_ready_together_vary():
 
 
 @pytest.mark.parametrize("is_idle", [False, True])
-@pytest.mark.lengthy
 def test_a_search_says_if_there_was_nothing_to_shuffle(is_idle):
     kind = type("Alone", (PatientCommitter,), {"main": Program.main} if is_idle else {})
     with warnings.catch_warnings(record=True) as caught:

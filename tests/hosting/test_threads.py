@@ -61,7 +61,6 @@ def guest(tmp_path, monkeypatch):
     return write
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("name", PROGRAMS)
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")  # `sys.exit`
 def test_a_program_has_the_results_of_real_threads(name, tmp_path, monkeypatch):
@@ -137,7 +136,6 @@ def test_no_line_runs_after_a_crash(guest):
     assert results_of(*guest(source), faults=CRASH) == [(False, None)] * 2
 
 
-@pytest.mark.lengthy
 def test_a_thread_of_the_adapter_that_catches_everything_ends_and_is_freed():
     def stubborn():
         while True:
@@ -241,7 +239,6 @@ def test_a_long_computation_takes_little_time(guest):
     assert results_of(*guest(source)) == [True]
 
 
-@pytest.mark.lengthy
 def test_the_guard_stops_an_endless_thread_of_the_adapter():
     def endless():
         while True:
@@ -317,7 +314,6 @@ def test_a_lock_that_a_lone_thread_acquires_twice_is_a_gap(threads):
     assert not shared_state.LOCK.locked()
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("pause", "takes_lock"), [("time.sleep(1)", True), ("int()", False)])
 @pytest.mark.parametrize("lock", ["threading.Lock()", "contextlib.nullcontext()"])
 def test_an_invariant_sees_half_of_a_change_only_outside_of_a_lock(guest, lock, pause, takes_lock):
@@ -444,7 +440,6 @@ def digests_of_programs(seeds):
     return {str(seed): run_of(main, ["threaded_code"], seed)[0].digest for seed in seeds}
 
 
-@pytest.mark.lengthy
 def test_runs_repeat_in_another_process_in_another_order():
     code = (
         "import json, test_threads as t; print(json.dumps(t.digests_of_programs(range(9, -1, -1))))"

@@ -108,7 +108,6 @@ def digest_of(seed):
     return simulate(desk(), seed=seed).digest
 
 
-@pytest.mark.lengthy
 def test_real_threads_give_the_same_runs():
     with ThreadPoolExecutor(3) as pool:
         assert list(pool.map(digest_of, range(6))) == list(map(digest_of, range(6)))
@@ -119,7 +118,6 @@ def found_by(**options):
     return [(one.failure.message, one.failure.schedule) for one in report.bugs]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("method", ["fork", "spawn"])
 def test_workers_find_the_same_failure(method):
     expected = found_by()
@@ -127,7 +125,7 @@ def test_workers_find_the_same_failure(method):
         assert found_by(executor=pool) == expected != []
 
 
-@pytest.mark.slow
+@pytest.mark.extras
 def test_a_sweep_on_the_threads_of_a_dask_worker_gives_the_same_table():
     distributed = pytest.importorskip("distributed", reason="only slow tests have it")
     plan = {"vary": {"clients": [1, 3]}, "scenario": desk(careful=1), "replications": 8}
@@ -139,8 +137,6 @@ def test_a_sweep_on_the_threads_of_a_dask_worker_gives_the_same_table():
         assert sweep(**plan, executor=client.get_executor()).equals(sweep(**plan))
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")  # nodes work alone
 def test_hypothesis_finds_a_race_and_passes_the_careful_library():
     def check(strategy, examples):
@@ -152,7 +148,6 @@ def test_hypothesis_finds_a_race_and_passes_the_careful_library():
     check(scenarios(protocol=f"{ADAPTER}:Swaps", params={"careful": 1}), sized(ci=5, full=20))
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")  # likewise
 def test_the_state_machine_finds_a_deadlock_and_passes_the_careful_library():
     def check(careful):
@@ -189,7 +184,7 @@ run
 """
 
 
-@pytest.mark.slow
+@pytest.mark.extras
 def test_a_notebook_shows_a_run_whose_threads_print():
     nbclient = pytest.importorskip("nbclient", reason="only slow tests have it")
     v4 = sys.modules["nbformat"].v4

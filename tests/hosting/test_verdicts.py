@@ -71,14 +71,12 @@ def test_assertions_refuse_a_gap(with_gap, assertion):
         assertion(with_gap)
 
 
-@pytest.mark.slow
 def test_a_gap_fails_a_hypothesis_test_that_asserts_nothing():
     with pytest.raises(NotSimulatedError, match=LINE):
         settings(phases=["generate"])(given(runs(SLEEPS))(lambda run: None))()  # noqa: ARG005
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
-@pytest.mark.lengthy
 def test_a_gap_in_some_seeds_ends_the_search(strategy):
     with pytest.raises(NotSimulatedError, match=LINE):
         fuzz(SLEEPS, range(30), strategy=strategy)
@@ -92,7 +90,6 @@ def test_a_gap_in_a_similar_run_ends_the_search_for_a_failure():
         find_again(failure, 30_000)
 
 
-@pytest.mark.slow
 def test_a_gap_in_some_seeds_ends_a_sweep():
     from paxos_des.sweep import sweep  # noqa: PLC0415 - it imports pandas
 
@@ -100,7 +97,6 @@ def test_a_gap_in_some_seeds_ends_a_sweep():
         sweep({"delay": ["1ms"]}, SLEEPS, replications=10)
 
 
-@pytest.mark.lengthy
 def test_commands_name_the_gap_of_a_failure_or_trace(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     blocking = ADAPTER.replace("assert request.number < 2", "time.sleep(request.number // 2)")
@@ -160,7 +156,6 @@ def test_tolerated_exceptions_are_counted_by_their_line(failing):
     assert f"2 {what}" in in_process("run", "--protocol", scenario.protocol, *options)[1]
 
 
-@pytest.mark.slow
 def test_fuzz_adds_up_the_tolerated_exceptions_also_of_its_journal(tmp_path):
     file, what = tmp_path / "late.py", "TimeoutError (late.py, line 7, in on_request)"
     source = ADAPTER.replace(
@@ -304,7 +299,6 @@ def test_an_adapter_that_never_answers_is_not_ok(failing):
     assert (run.verdict, run.verdicts["agreement"]) == ("unknown", "ok")
 
 
-@pytest.mark.slow
 def test_searches_notice_an_adapter_that_never_answers(failing):
     scenario = failing(lambda _, library: library.divide(0))
     assert fuzz(scenario, range(3)).verdict == "unknown"

@@ -32,7 +32,7 @@ from paxos_des.search.fuzzing.worker import StuckSchedule
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
 RAFT = f"{ROOT}/experiments/raft/raft.py:Raft"
-GOSSIP = f"{ROOT}/tests/converging.py:Gossip"
+GOSSIP = f"{ROOT}/tests/common/converging.py:Gossip"
 PRESETS = ("duel", "steady", "2009", "crashes", "lossy", "wan", "takeovers", "small-log", "own")
 VARIANTS = (*["multi-paxos"] * 4, "cumulative-ack-over-a-gap", "float-majority", "flexible-sum-n")
 
@@ -82,7 +82,6 @@ SHOWN_BY_A_RUN = "the run ended before|no node had called believes|too few slots
 advice has to work."""
 
 SEEDS = 3
-LARGE = pytest.mark.slow, pytest.mark.deep
 
 
 @pytest.fixture(autouse=True)
@@ -256,10 +255,8 @@ def breaches(draw, judge, seeds):
 
 
 def sizes(quick, ci, full):
-    large = pytest.param(range(quick, sized(ci=ci, full=full)), marks=LARGE, id="many")
-    return pytest.mark.parametrize(
-        "seeds", [pytest.param(range(quick), marks=pytest.mark.lengthy, id="few"), large]
-    )
+    large = pytest.param(range(quick, sized(ci=ci, full=full)), id="many")
+    return pytest.mark.parametrize("seeds", [pytest.param(range(quick), id="few"), large])
 
 
 @pytest.mark.usefixtures("few_watched_steps")
@@ -274,7 +271,6 @@ def test_the_advice_of_a_search_has_its_effect(seeds):
     assert breaches(draw_search, breaches_of_search, seeds) == []
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("keys", [{"liveness_deadline": "500ms"}, {"horizon": "30ms"}])
 def test_a_search_with_pct_gets_no_advice_that_needs_a_deadline(keys):
     words = "fuzz", "--protocol", GOSSIP, "--seeds", str(SEEDS), "--no-shrink"
@@ -406,7 +402,6 @@ class Listens(Node):
 """
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("name", ["greets.py:Greets", "a=greets.py:Greets,b=greets.py:Listens"])
 def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name):
     Path("greets.py").write_text(TAKES_NO_REQUESTS, encoding="utf-8")
@@ -418,8 +413,6 @@ def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name)
     assert "stuck" not in found.with_words("--set", "requests=0").text
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 @pytest.mark.parametrize("search", [(), ("lasting",)], ids=["scripted crash", "drawn faults"])
 def test_after_the_advice_to_declare_nodes_needed_a_saved_stall_is_called_obsolete(search):
@@ -461,9 +454,8 @@ def test_one_node_is_advised_only_if_the_protocol_can_have_one(protocol):
         assert NO_CONTACT not in command.with_keys(keys).text
 
 
-@pytest.mark.lengthy
 def test_a_seed_ends_the_lockstep_of_the_default_schedule():
-    words = "run", "--protocol", f"{ROOT}/tests/stalls.py:Election"
+    words = "run", "--protocol", f"{ROOT}/tests/common/stalls.py:Election"
     keys = {"requests": 1, "horizon": "3s", "nemesis": "none"}
     command = Command((*words, "--default-schedule"), keys)
 
@@ -472,7 +464,6 @@ def test_a_seed_ends_the_lockstep_of_the_default_schedule():
     assert Command((*words, "--seed", "1"), keys).code == 0
 
 
-@pytest.mark.slow
 def test_a_failure_that_explore_saves_as_advised_is_replayed_by_its_command():
     command = Command(("explore", "duel", "--protocol", "ignores-accepted-values"))
     option, _ = options_in(command.text.splitlines()[-1])
@@ -493,7 +484,6 @@ ARGUMENTS = {
 }
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("name", ARGUMENTS)
 def test_in_place_of_plot_an_option_is_named_that_draws_the_run(name):
     refusal = Command((name, *ARGUMENTS[name], "--plot", "x.png")).refusal
@@ -504,8 +494,6 @@ def test_in_place_of_plot_an_option_is_named_that_draws_the_run(name):
     assert Path("x.svg").read_text(encoding="utf-8").count("<svg") >= 1
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps")
 def test_a_file_of_the_wrong_kind_is_taken_by_each_command_that_the_refusal_names():
     Path("my.toml").write_text('from = "duel"', encoding="utf-8")
@@ -525,7 +513,6 @@ def test_a_file_of_the_wrong_kind_is_taken_by_each_command_that_the_refusal_name
                 assert Command(tuple(words)).refusal is None, (refusal, words)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("line", "said", "more"),
     [
@@ -540,7 +527,6 @@ def test_a_refused_command_is_taken_with_what_the_refusal_names(line, said, more
     assert command.with_words(*more.split()).refusal is None
 
 
-@pytest.mark.lengthy
 def test_the_key_that_is_recommended_for_disjoint_quorums_leads_to_a_disagreement():
     words = "fuzz", "duel", "--seeds", "100"
     refused = Command(words, {"acceptors": 5, "quorums": "flexible 2 2"})
@@ -565,7 +551,6 @@ def test_a_run_is_unknown_for_a_reason_that_no_ok_run_has(preset):
 # The laws notice wrong advice.
 
 
-@pytest.mark.lengthy
 def test_a_wrong_key_in_a_warning_is_noticed(monkeypatch):
     monkeypatch.setattr(idle_faults, "_ENDED_BEFORE", 'the run ended before (set horizon = "9s")')
     command = Command(("run", "duel"), {"failed_nodes": 1, "failed_at": "900ms"})
@@ -573,7 +558,6 @@ def test_a_wrong_key_in_a_warning_is_noticed(monkeypatch):
     assert list(breaches_of_run(command))
 
 
-@pytest.mark.slow
 def test_a_wrong_key_in_the_advice_of_a_search_is_noticed(monkeypatch):
     command = Command(("fuzz", "--seeds", "3", "--no-shrink"), {"nemesis": "none", "clients": 2})
     assert "Fuzz without setting clients and nemesis\n" in command.text
@@ -583,7 +567,6 @@ def test_a_wrong_key_in_the_advice_of_a_search_is_noticed(monkeypatch):
     assert list(breaches_of_search(replace(command)))
 
 
-@pytest.mark.lengthy
 def test_a_command_with_an_idle_key_is_noticed(monkeypatch):
     monkeypatch.setattr(shell_commands, "without_subjects", lambda scenario, _: scenario)
 

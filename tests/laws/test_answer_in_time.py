@@ -44,7 +44,6 @@ def note_output_at(monkeypatch, owner, name):
     return printed
 
 
-@pytest.mark.lengthy
 def test_a_failure_is_printed_before_its_page_and_before_further_seeds(monkeypatch, tmp_path):
     at_pages = note_output_at(monkeypatch, page, "save_page")
     at_seeds = note_output_at(monkeypatch, Worker, "try_seeds")
@@ -57,7 +56,6 @@ def test_a_failure_is_printed_before_its_page_and_before_further_seeds(monkeypat
     assert str(next(tmp_path.glob("*.html"))) in printed
 
 
-@pytest.mark.lengthy
 def test_shrink_prints_its_result_before_it_writes_the_page(monkeypatch, tmp_path):
     at_pages = note_output_at(monkeypatch, page, "save_page")
     (tmp_path / "small.html").write_text("the page of another failure")
@@ -96,7 +94,6 @@ def ends_to_try(runs):
     return sorted({*range(1, 7), *others, *range(runs - 14, runs + 1, 3)})
 
 
-@pytest.mark.lengthy
 def test_a_search_has_a_true_report_wherever_its_time_ends(clock, tmp_path):
     def search(folder, *options):
         out = ("--out", str(tmp_path / folder))
@@ -125,7 +122,6 @@ def test_a_search_has_a_true_report_wherever_its_time_ends(clock, tmp_path):
     assert outcomes >= {(3, False), (1, False)}
 
 
-@pytest.mark.lengthy
 def test_shrink_keeps_a_failure_wherever_its_time_ends(clock, tmp_path):
     (bug,) = fuzz("duel", 1, protocol="accept-below-promise", shrink=False).bugs
     bug.failure.save(tmp_path / "found.json")
@@ -145,7 +141,6 @@ def test_shrink_keeps_a_failure_wherever_its_time_ends(clock, tmp_path):
         assert code or Failure.load(json.loads(printed)["file"]).replay().verdict == "violated"
 
 
-@pytest.mark.lengthy
 def test_a_continued_search_never_makes_a_saved_failure_larger(clock, tmp_path, monkeypatch):
     # Modules that other tests have written count as changed code, so the search would start again.
     monkeypatch.setattr(worker, "hashes_of", lambda _: {})
@@ -178,7 +173,6 @@ def test_shrinking_that_ends_shortly_before_the_deadline_is_continued_later(monk
     assert not worker.shrink_within_budget(failure, deadline_s=100)[0].is_unfinished
 
 
-@pytest.mark.lengthy
 def test_ctrl_c_while_a_failure_is_printed_leaves_only_that_failure(tmp_path):
     def interrupt(_):
         raise KeyboardInterrupt
@@ -264,7 +258,6 @@ def test_a_run_of_a_search_ends_at_its_first_violation(keys):
     assert (failure.check, failure.time_us) == found
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", [RaisesAtStart, DisagreesAtStart])
 def test_a_violation_at_the_start_is_saved_and_shrunk_without_a_long_run(protocol, monkeypatch):
     ends_us, finish = [], Simulation.finish

@@ -42,8 +42,6 @@ def test_the_calls_are_of_all_methods_that_take_arguments():
     assert called == {name for name in taking if not name.startswith(("_", "on_"))}
 
 
-@pytest.mark.deep
-@pytest.mark.lengthy
 @pytest.mark.parametrize("call", CALLS)
 def test_an_argument_is_taken_or_refused_with_a_sentence(call):
     for value in drawn(VALUES, 8, call):
@@ -54,8 +52,6 @@ def test_an_argument_is_taken_or_refused_with_a_sentence(call):
             assert re.search(r": expected .*, got |times are in seconds", words), value
 
 
-@pytest.mark.deep
-@pytest.mark.lengthy
 def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch, tmp_path):
     cases = [("node.set_timer('t', it)", "10**400"), *drawn([*product(CALLS, VALUES)], 150)]
     usual = call_in(None, wrong_calls.__file__, "outcomes", cases, cwd=tmp_path)
@@ -97,8 +93,6 @@ def functions_of_right_calls():
     return sorted(found, key=lambda one: (one[0].__module__, one[0].__qualname__))
 
 
-@pytest.mark.deep
-@pytest.mark.lengthy
 @pytest.mark.own_errors
 def test_a_planted_bug_is_never_a_violation(monkeypatch):
     plants, noticed = drawn([*product(functions_of_right_calls(), FAULTS)], 40), 0

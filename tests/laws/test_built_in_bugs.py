@@ -280,10 +280,7 @@ def test_every_built_in_bug_has_a_trigger():
     assert set(TRIGGERS) == {path.stem for path in SCHEDULES.glob("*.json")} <= set(MUTANTS)
 
 
-@pytest.mark.parametrize(
-    "count", [1, pytest.param(sized(ci=3, full=60), marks=(pytest.mark.slow, pytest.mark.deep))]
-)
-@pytest.mark.lengthy
+@pytest.mark.parametrize("count", [1, sized(ci=3, full=60)])
 def test_a_bug_is_the_correct_protocol_until_its_trigger(count):
     found, refused = [], 0
     for name in TRIGGERS:
@@ -327,7 +324,6 @@ def test_a_bug_of_majorities_says_that_other_quorums_hide_it():
         simulate(Scenario(protocol="float-majority", **CALM | FEATURES["grid"]))
 
 
-@pytest.mark.lengthy
 def test_each_saved_failure_has_its_trigger_and_a_true_reason():
     found = []
     for name in TRIGGERS:

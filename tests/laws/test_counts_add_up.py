@@ -39,15 +39,13 @@ def assert_counts_of_trace(run):
     assert sum(stats.messages.values()) == sum(len(one["to"]) for one in by_nodes)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @settings(max_examples=sized(ci=40, full=400))
 @given(scenarios())
 def test_the_counts_are_those_of_the_trace_with_any_keys(scenario):
     assert_counts_of_trace(simulate(scenario, record="trace"))
 
 
-@draws(21)
+@draws(ci=21)
 def test_the_counts_of_run(number):
     scenario = draw_scenario(number)
     run = simulate(scenario, seed=number, record="trace")
@@ -84,8 +82,7 @@ def assert_counts_of_search(text, found):
 
 
 @pytest.mark.usefixtures("few_watched_steps")
-@draws(4)
-@pytest.mark.lengthy
+@draws()
 def test_the_counts_of_fuzz(number):
     scenario, strategy = draw_scenario(number), STRATEGIES[number % len(STRATEGIES)]
     options = "--strategy", strategy, "--jobs", 1, "--no-shrink", "--seeds", "2:7"
@@ -101,7 +98,6 @@ def test_the_counts_of_fuzz(number):
         assert sum(one.stats.unanswered > 0 for one in done) == found["unanswered"]
 
 
-@pytest.mark.lengthy
 def test_the_counts_of_a_search_that_continues(tmp_path):
     scenario = Scenario.named("duel").replace(protocol="accept-below-promise")
     options = "--strategy", "random-delays", "--jobs", 1, "--no-shrink", "--out", tmp_path

@@ -142,7 +142,7 @@ def drawn_keys(number):
 
 def in_each_circumstance(test):
     numbers = pytest.mark.parametrize("number", range(sized(ci=1, full=10) * len(CIRCUMSTANCES)))
-    return pytest.mark.lengthy(pytest.mark.deep(numbers(test)))
+    return numbers(test)
 
 
 @in_each_circumstance
@@ -180,7 +180,6 @@ def test_a_fix_may_wait_for_ever_in_other_seeds_if_the_old_code_did(number):
     assert "with the bug, in " in progress.sentence
 
 
-@pytest.mark.lengthy
 def test_a_fix_may_not_get_stuck_far_more_often_than_the_old_code():
     lossy = [{"from": "node-*", "to": "node-*", "drop": 0.07}]
     failure = failure_of({"links": lossy}, resend=0, acks=1)
@@ -189,7 +188,6 @@ def test_a_fix_may_not_get_stuck_far_more_often_than_the_old_code():
     assert judge_progress(with_fix(failure, acks=2)).stuck is not None
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("deadline", "is_stuck"), [("none", False), ("1s", True)])
 def test_a_fix_may_wait_for_a_node_that_is_down_unless_a_deadline_forbids_it(deadline, is_stuck):
     keys = {"liveness_deadline": deadline, "faults": [{"at": "0s", "fail": "node-0"}]}
@@ -199,7 +197,6 @@ def test_a_fix_may_wait_for_a_node_that_is_down_unless_a_deadline_forbids_it(dea
     assert (progress.stuck is not None) == is_stuck, progress
 
 
-@pytest.mark.lengthy
 def test_a_deadline_that_only_the_search_has_added_does_not_judge_a_fix():
     keys = {"liveness_deadline": "1s", "faults": [{"at": "0s", "fail": "node-0"}]}
     failure = failure_of(keys, acks=1)
@@ -211,7 +208,6 @@ def test_a_deadline_that_only_the_search_has_added_does_not_judge_a_fix():
     assert replayed.verdict == "ok", replayed.reason
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("note", [None, 3, {"seeds": 10**9}, {"stuck": "all"}])
 def test_without_a_readable_note_stuck_seeds_are_counted_but_decide_nothing(note):
     failure = with_fix(failure_of({}), resend=0)
@@ -229,7 +225,6 @@ def test_a_user_can_say_that_progress_is_not_needed():
     assert (progress.stuck, progress.is_judged) == (None, False)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("stuck", "is_stuck"), [([], True), ([1, 4, 8, 9, 15, 21, 22], False)])
 def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
     note = {"seeds": 25, "stuck": stuck, "undecided": []}
@@ -241,7 +236,6 @@ def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
     assert (progress.stuck is not None) == is_stuck, progress
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("unanswered", "expected"), [(0, "unknown"), (300, "ok")])
 def test_the_schedules_before_a_failure_count_in_place_of_short_runs(unanswered, expected):
     found = {SCHEDULES_BEFORE: {"all": 1_000, "unanswered": unanswered}}
@@ -257,7 +251,6 @@ class WrongAfterLoss(Copier):
         super().on_timer(timer)
 
 
-@pytest.mark.lengthy
 def test_a_failure_notes_the_schedules_before_it():
     (bug,) = fuzz(COPIES, range(6, 300), protocol=WrongAfterLoss, max_failures=1, shrink=False).bugs
 
@@ -265,7 +258,6 @@ def test_a_failure_notes_the_schedules_before_it():
     assert found[SCHEDULES_BEFORE] == {"all": found["seed"] - 6, "unanswered": 0}
 
 
-@pytest.mark.lengthy
 def test_the_command_says_why_progress_is_not_judged(tmp_path):
     with_fix(failure_of({}, resend=0), extra=1).save(file := tmp_path / "bug.json")
 
@@ -277,7 +269,6 @@ def test_the_command_says_why_progress_is_not_judged(tmp_path):
     assert document["progress"].startswith("not judged: ")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("setting", "code"), [("horizon=3s", 3), ("requests=20", 0)])
 def test_the_note_is_about_the_scenario_that_was_searched(setting, code, tmp_path):
     with_fix(failure_of({}), resend=0).save(file := tmp_path / "bug.json")
@@ -321,8 +312,6 @@ class GivesUpAfterNack(Leader):
             super().on_message(sender, message)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps")
 def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -343,7 +332,6 @@ def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path
     assert in_process(*replay, f"{__name__}:VotesAgainLate")[0] == 0
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("fix", [VotesOnce, GivesUpAfterNack])
 def test_a_failure_without_a_note_is_compared_with_correct_paxos(fix):
     failure = without_note(Failure.load(saved_schedule("ignores-accepted-values")))
@@ -360,7 +348,6 @@ class PromisesOnce(Acceptor):
             super().on_message(sender, message)
 
 
-@pytest.mark.lengthy
 def test_a_variant_is_judged_even_if_no_deadline_fits_the_scenario_of_its_failure():
     nemesis = {"kinds": ["crash"], "until": "80ms", "every": "3ms", "bounded": "no"}
     failure = Failure.load(saved_schedule("ignores-accepted-values"))
@@ -369,7 +356,6 @@ def test_a_variant_is_judged_even_if_no_deadline_fits_the_scenario_of_its_failur
     assert replay_failure(fixed(failure, PromisesOnce)).stuck is not None
 
 
-@pytest.mark.lengthy
 def test_short_runs_in_which_paxos_waits_too_do_not_excuse_a_variant():
     note = {"seeds": 5, "stuck": [0, 1, 2, 3, 4], "short": True}
     failure = Failure.load(saved_schedule("ignores-accepted-values"))
@@ -401,7 +387,7 @@ HARDSHIPS = (
 )
 
 
-@draws(0)
+@draws()
 def test_a_correct_variant_of_paxos_is_never_stuck_where_it_rightly_waits(number):
     keys = {"acceptors": 3, "leaders": 2, "clients": 2, "requests": 4, "drop": 0.1}
     keys |= {"horizon": "1s", "request_timeout": "300ms", "delay": "uniform 1ms 10ms"}
@@ -415,3 +401,11 @@ def test_a_correct_variant_of_paxos_is_never_stuck_where_it_rightly_waits(number
     progress = judge_progress(failure)
 
     assert progress.stuck is None, progress
+
+
+def test_the_runs_with_a_deadline_are_counted():
+    failure = fixed(Failure.load(saved_schedule("ignores-accepted-values")), SendsTwice)
+
+    progress = deadlocks.judge_progress(failure, Searched(), events=1)
+
+    assert "stuck in none of 1 run with a deadline" in progress.sentence

@@ -10,7 +10,6 @@ pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarni
 SLOW_LINKS = {"phase1": "per-slot", "transport": "ordered", "liveness_deadline": "8s"}
 
 
-@pytest.mark.lengthy
 def test_a_new_primary_does_not_preempt_itself_for_ever_on_ordered_links():
     fitter = Fitter(SLOW_LINKS)
 

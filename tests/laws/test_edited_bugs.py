@@ -221,7 +221,6 @@ def with_class(failure, kind):
     return replace(failure, scenario=failure.scenario.replace(protocol=kind))
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("bug", BUGS)
 @settings(max_examples=8)
 @given(some_edits)
@@ -260,8 +259,6 @@ def built_in_acceptors():
                 yield pytest.param(by_summary[summary], kind, id=by_summary[summary])
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize(("name", "kind"), [*built_in_acceptors()])
 @settings(max_examples=sized(ci=3, full=30))
 @given(edits=some_edits)
@@ -274,8 +271,6 @@ def test_an_edit_is_no_fix_of_a_built_in_bug(name, kind, edits):
     assert replayed.verdict == "violated" or replayed.run.violations, replayed.reason
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @settings(max_examples=sized(ci=60, full=1_000))
 @given(
     st.sampled_from(CORRECT), some_edits | st.just([LogsMessages]),
@@ -325,7 +320,6 @@ class ReportsNothing(Acceptor):
         self.promised_ballot = self.storage.get("promised", Promised(NULL_BALLOT)).ballot
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", [ONLY_ROUND, ReportsNothing])
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_replay_is_unknown_if_its_check_cannot_judge_the_fix(kind):
@@ -335,7 +329,6 @@ def test_a_replay_is_unknown_if_its_check_cannot_judge_the_fix(kind):
     assert replayed.reason.startswith("durability is no longer checked")
 
 
-@pytest.mark.lengthy
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_method_that_no_longer_runs_is_no_fix():
     class Misspelled(Acceptor):

@@ -31,7 +31,6 @@ def test_keywords_change_a_scenario_as_set_does(seed):
     assert fuzz("duel", 1, shrink=False, **keys).scenario == run.scenario
 
 
-@pytest.mark.lengthy
 def test_every_key_is_a_keyword_of_a_sweep_and_an_option():
     for key in KEYS:
         with pytest.raises(InputError, match=rf"^sweep: {key}\b"):
@@ -76,7 +75,6 @@ def test_an_option_of_another_command_is_traced_to_it(command):
     assert_refuses(f"belongs to run; {command} has --", in_process(command, "--twice"))
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("words", "file"), [("steady --plot a/o.svg", "a/o.svg"), ("--plot steady", "service.svg")]
 )
@@ -114,7 +112,6 @@ def test_a_history_says_whether_its_node_is_down(more, count):
     assert in_process("run", "steady", fault)[1].count("down at the end") == count
 
 
-@pytest.mark.lengthy
 def test_a_typo_in_a_property_names_the_attributes_and_is_not_shrunk():
     seen = set()
 

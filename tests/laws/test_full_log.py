@@ -23,6 +23,12 @@ class VotesOnce(Acceptor):
             super().on_message(sender, message)
 
 
+class FirstSlotOnly(Acceptor):
+    def on_message(self, sender, message):
+        if not (isinstance(message, Accept) and message.slot > 0):
+            super().on_message(sender, message)
+
+
 class NeverAnswers(Leader):
     def answer(self, name):
         pass
@@ -31,7 +37,7 @@ class NeverAnswers(Leader):
         pass
 
 
-@draws(4)
+@draws()
 def test_correct_paxos_is_live_with_any_full_log(number):
     random = Random(number)  # noqa: S311 - no secret
     slots = random.randint(1, 3)
@@ -55,7 +61,6 @@ def test_correct_paxos_is_live_with_any_full_log(number):
 
 
 @pytest.mark.parametrize("stop_when", ["learned", "answered"])
-@pytest.mark.lengthy
 def test_each_run_of_duel_is_decided_by_whether_both_leaders_learn_in_time(stop_when):
     seen = set()
     for protocol in ("multi-paxos", VotesOnce):
@@ -83,6 +88,12 @@ def test_a_leader_that_finds_the_log_full_too_late_misses_the_deadline():
     run = simulate(scenario)
 
     assert (run.finished, run.verdicts["liveness"]) == (True, "violated")
+
+
+def test_a_request_stays_open_while_the_log_has_room():
+    run = simulate(DUEL.replace(protocol=FirstSlotOnly, max_slots=2, requests=4, horizon="600ms"))
+
+    assert run.verdicts["liveness"] == "violated"
 
 
 def test_a_client_may_give_up_a_request_without_a_slot():
@@ -113,7 +124,6 @@ def test_the_advice_of_a_search_of_duel_gets_every_schedule_judged(strategy):
     assert (code, "30 ok" in followed, "liveness" in followed) == (0, True, False)
 
 
-@pytest.mark.lengthy
 def test_a_deadlock_in_duel_is_found_and_passes_after_its_fix(tmp_path):
     search = "fuzz duel --set liveness_deadline=500ms --seeds 300 --jobs 1 --max-failures 1"
     options = "--protocol", f"{__name__}:VotesOnce", "--out", str(tmp_path)

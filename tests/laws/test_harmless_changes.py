@@ -14,7 +14,9 @@ from paxos_des.paxos import Accept, Accepted, Acceptor, Ballot, Leader, Prepare,
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.search.fuzzing.default_search import Unnamed, default_strategy
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+pytestmark = pytest.mark.filterwarnings(
+    "ignore::paxos_des.testing.UntestedWarning", "ignore:.*the preset is changed to fit your keys"
+)
 
 JUDGES = (*(name for name in CHECKS if name != "liveness"), *LAWS)
 """A node that drops or refuses enough does stop the cluster."""
@@ -201,8 +203,6 @@ def assert_passes(protocol, seeds):
         assert attempt.violation is None, f"seed {seed}: {attempt.violation}"
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @settings(max_examples=sized(ci=15, full=2_000))
 @given(variants(), st.integers(0, 2**20))
 def test_a_drawn_variant_violates_no_check(variant, seed):

@@ -133,8 +133,6 @@ def traces_of_search(keys, seeds):
         yield list(simulate(attempt.scenario, schedule=attempt.schedule(), record="trace").trace)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("name", cases(""))
 @pytest.mark.parametrize(("protocol", "node"), [("multi-paxos", "acceptor-0"), (Gossip, "node-0")])
 def test_no_run_of_the_default_search_undoes_a_key(protocol, node, name):
@@ -145,8 +143,6 @@ def test_no_run_of_the_default_search_undoes_a_key(protocol, node, name):
         rule(node, trace)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("key", ["failed_acceptors", "failed_nodes"])
 def test_nothing_is_learned_in_any_example_without_a_majority(key):
     @settings(max_examples=sized(ci=6, full=15))
@@ -157,8 +153,6 @@ def test_nothing_is_learned_in_any_example_without_a_majority(key):
     check()
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_a_search_without_any_acceptor_decides_nothing():
     seeds = sized(ci=3, full=8)
     words = "--set acceptors=5 --set failed_acceptors=5 --set requests=2 --jobs 1"
@@ -211,7 +205,6 @@ class Asked(NamedTuple):
     is_answer: bool
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("down", ["failed_nodes=1", 'faults=[{at="0s",fail="node-0"}]'])
 def test_the_default_search_leaves_no_further_node_down_beside_the_users(down):
     search = f"--protocol={__name__}:AllButOne", "--set=nodes=5", "--seeds=30", "--jobs=1"

@@ -8,6 +8,7 @@ from contextlib import chdir
 from pathlib import Path
 
 import pytest
+from shell import assert_refuses, in_process
 
 from paxos_des import ChoiceSource, InputError, Node, Scenario, Simulation, Trace, simulate
 from paxos_des.checks import read_history
@@ -21,7 +22,6 @@ from paxos_des.testing import (
     assert_safe,
     runs,
 )
-from tests.shell import assert_refuses, in_process
 
 BUG = "accept-below-promise"
 FILES = {"scenario": "s.toml", "failure": "f.json", "trace": "t.jsonl", "history": "h.edn"}
@@ -88,9 +88,7 @@ def test_every_command_is_tried():
     assert {one.split()[0] for one in COMMANDS} == set(PROGRAM.commands)
 
 
-@pytest.mark.parametrize(
-    "line", [pytest.param(one, marks=[pytest.mark.lengthy] * ("sweep" in one)) for one in COMMANDS]
-)
+@pytest.mark.parametrize("line", COMMANDS)
 def test_a_command_refuses_a_wrong_name(line):
     for name in wrong_names(COMMANDS[line], line):
         said = in_process(*line.split(), name)
@@ -113,7 +111,7 @@ def swept(scenario):
         (lambda it: replay(it, (), "agreement"), "scenario"),
         (lambda it: Failure.of(it, (), "agreement"), "scenario"),
         (lambda it: Simulation(it, ChoiceSource(0), Trace("nothing")), "scenario"),
-        pytest.param(swept, "scenario", marks=pytest.mark.lengthy),
+        (swept, "scenario"),
         *((one, "failure") for one in (Failure.load, replay_failure, shrink, assert_fixed)),
         *((one, "run") for one in (assert_safe, assert_histories_agree)),
         (read_history, "history"),

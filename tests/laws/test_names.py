@@ -8,16 +8,15 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from shell import assert_refuses, in_process
 
 from paxos_des import ChoiceSource, InputError, Scenario, Simulation, Trace, simulate
 from paxos_des.paxos import MUTANTS, saved_schedule
 from paxos_des.search import Failure, explore, fuzz, replay, replay_failure, shrink
 from paxos_des.search.failures.tokens import token_of
 from paxos_des.testing import ClusterMachine, LiveCluster, assert_fixed, runs, scenarios
-from tests.shell import assert_refuses, in_process
 
 BUG = "accept-below-promise"
-lengthy = pytest.mark.lengthy
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 
 
@@ -92,17 +91,12 @@ def without_command(summary):
         "replay --seed 3 digest",
         "show --seed 3 text",
         "fuzz --seeds 1 --no-shrink --jobs 1 verdict",
-        *(
-            pytest.param(one, marks=lengthy)
-            for one in (
-                swept,
-                lambda it: explore(it, requests=1).states,
-                lambda it: drawn(runs(it))[0].scenario.protocol,
-                lambda it: drawn(runs(st.just(it)))[0].scenario.protocol,
-                "explore --set requests=1 states",
-                "sweep --vary drop=0.1 --quick --deadline 1ms --jobs 1 --out swept violated",
-            )
-        ),
+        swept,
+        lambda it: explore(it, requests=1).states,
+        lambda it: drawn(runs(it))[0].scenario.protocol,
+        lambda it: drawn(runs(st.just(it)))[0].scenario.protocol,
+        "explore --set requests=1 states",
+        "sweep --vary drop=0.1 --quick --deadline 1ms --jobs 1 --out swept violated",
     ],
 )
 def test_each_name_of_a_scenario_gives_the_same(use):
@@ -115,7 +109,6 @@ def test_each_name_of_a_scenario_gives_the_same(use):
         assert others == [first] * len(others)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "use",
     [
@@ -124,8 +117,8 @@ def test_each_name_of_a_scenario_gives_the_same(use):
         complaint,
         "replay verdict",
         "show why",
-        pytest.param("show --html page.html --svg steps.svg html", marks=lengthy),
-        pytest.param("shrink --out small.json signature", marks=lengthy),
+        "show --html page.html --svg steps.svg html",
+        "shrink --out small.json signature",
     ],
 )
 def test_each_name_of_a_failure_gives_the_same(use):
@@ -163,7 +156,7 @@ HISTORIES = {
 """By exit code, the worst first."""
 
 
-@pytest.mark.parametrize("worst", [2, *(pytest.param(one, marks=lengthy) for one in (0, 1, 3))])
+@pytest.mark.parametrize("worst", [2, 0, 1, 3])
 def test_of_several_files_the_worst_counts(worst):
     codes = list(HISTORIES)[worst:]
     names = [f"one/{code}.edn" for code in codes]
@@ -177,8 +170,6 @@ def test_of_several_files_the_worst_counts(worst):
     assert [line.split(":")[0] for line in printed.splitlines()[:-2]] == sorted(names)
 
 
-@lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_a_folder_of_fuzz_stands_for_its_failures():
     report = in_process("fuzz", BUG, "--seeds", "2", "--jobs", "1", "--out", "found", "--json")[1]
@@ -197,7 +188,6 @@ def test_a_folder_of_fuzz_stands_for_its_failures():
     assert in_process("replay", "found", "--protocol", "multi-paxos")[0] == 2
 
 
-@pytest.mark.lengthy
 def test_a_folder_does_not_hide_a_preset():
     Path("duel").mkdir()
 
@@ -214,7 +204,6 @@ def with_own_code(folder, base):
     Path(folder, "bug.json").write_text(text)
 
 
-@lengthy
 def test_each_file_is_judged_with_its_own_code_and_only_with_trust():
     with_own_code("theirs/a", "Acceptor")
     with_own_code("theirs/b", f"MUTANTS[{BUG!r}].replacement")
@@ -247,7 +236,6 @@ def test_a_count_of_seeds_starts_at_zero():
     assert fuzz("duel", 3).seeds == range(3)
 
 
-@lengthy
 def test_draws_that_do_not_fit_are_skipped():
     strategy = scenarios(acceptors=st.integers(1, 4), failed_acceptors=st.integers(3, 7))
 
@@ -256,7 +244,6 @@ def test_draws_that_do_not_fit_are_skipped():
     assert found == {(3, 3), (4, 3), (4, 4)}
 
 
-@lengthy
 @pytest.mark.parametrize("wrap", [runs, lambda it: it])
 @pytest.mark.parametrize(
     ("failed", "says"),

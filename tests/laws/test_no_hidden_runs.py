@@ -13,7 +13,7 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.sweep import sweep
 
-PROGRAMS = ROOT / "tests/outside_state.py"
+PROGRAMS = ROOT / "tests/common/outside_state.py"
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 
 
@@ -30,7 +30,6 @@ def simulated(monkeypatch):
     return found
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(2))
 def test_one_run_is_one_simulation_wherever_the_code_has_moved(seed, simulated, tmp_path):
     module = refactored(PROGRAMS, Random(seed), tmp_path)  # noqa: S311

@@ -38,7 +38,7 @@ def named_in(report):
     return {name for one in lists for name in one.split(", ")}
 
 
-@draws(quick=6)
+@draws()
 def test_what_is_named_is_what_no_trace_has(number):
     scenario = draw_scenario(number)
     wanted = {"restarts", "pauses", "partitions"}
@@ -65,7 +65,6 @@ def test_one_fault_does_not_hide_that_no_node_has_restarted(keys):
     assert {"restarts", "per-slot phase 1"} <= named_in(report)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", ["multi-paxos", Raft])
 def test_the_default_search_has_what_the_advice_promises(protocol):
     calm = fuzz(Scenario(protocol=protocol, requests=2), 2, strategy="random-delays")
@@ -75,7 +74,6 @@ def test_the_default_search_has_what_the_advice_promises(protocol):
     assert fuzz(protocol=protocol, seeds=40).not_tried == []
 
 
-@pytest.mark.lengthy
 def test_a_preset_is_named_only_if_it_has_all_that_is_missing():
     [sentence] = fuzz("own", 20, protocol=Raft).not_tried
 
@@ -84,7 +82,6 @@ def test_a_preset_is_named_only_if_it_has_all_that_is_missing():
     assert "lasting faults" not in " ".join(fuzz("lasting", 4, protocol=Raft).not_tried)
 
 
-@pytest.mark.lengthy
 def test_more_seeds_are_advised_only_if_the_scenario_rules_nothing_out():
     options = "--seeds", "10", "--jobs", "1"
 

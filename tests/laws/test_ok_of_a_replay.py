@@ -80,8 +80,6 @@ def _few_runs(monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", 6_000)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @settings(max_examples=sized(ci=6, full=25), derandomize=True, deadline=None)
 @given(
     st.sampled_from(list(CHECKS)),
@@ -115,7 +113,6 @@ def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
         assert f"{CHECKS[flaw]} is " in replayed.reason
 
 
-@pytest.mark.lengthy
 def test_the_command_and_the_regression_test_name_the_exception_of_a_fix(tmp_path):
     changed("disagrees", flaw="raises", odds=0.1).save(file := tmp_path / "bug.json")
 
@@ -126,7 +123,6 @@ def test_the_command_and_the_regression_test_name_the_exception_of_a_fix(tmp_pat
         assert_fixed(file, trust=True)
 
 
-@pytest.mark.lengthy
 def test_a_fix_is_tried_in_the_scenario_that_was_searched(tmp_path, monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", 60_000)
     monkeypatch.chdir(tmp_path)
@@ -185,7 +181,6 @@ def test_a_mistake_of_the_caller_is_no_verdict(wrong):
         verdict.replay_failure(wrong)
 
 
-@pytest.mark.lengthy
 @pytest.mark.own_errors
 def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(monkeypatch):
     fixed = changed("breaks")

@@ -18,7 +18,7 @@ CHECKS = (("--check", "agreement"), (), ("--check", "stable-history", "--check",
 
 
 @pytest.mark.usefixtures("few_watched_steps")
-@draws(quick=4)
+@draws()
 @pytest.mark.parametrize("command", OPTIONS)
 def test_ok_needs_progress_in_one_run_and_a_violation_in_none(command, number):
     scenario, checks = draw_scenario(number), CHECKS[number % 3]

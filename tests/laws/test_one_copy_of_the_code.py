@@ -6,8 +6,6 @@ import sys
 import pytest
 from shell import assert_refuses
 
-pytestmark = pytest.mark.lengthy
-
 BACK = """
 from dataclasses import dataclass
 from paxos_des import Node

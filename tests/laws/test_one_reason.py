@@ -53,7 +53,6 @@ def facts_of(run):
     }
 
 
-@pytest.mark.lengthy
 def test_each_unknown_check_has_a_reason_that_is_true_of_the_trace():
     seen = set()
     for number in range(150):
@@ -68,8 +67,7 @@ def test_each_unknown_check_has_a_reason_that_is_true_of_the_trace():
 
 
 @pytest.mark.usefixtures("few_watched_steps")
-@draws(6)
-@pytest.mark.lengthy
+@draws()
 def test_run_prints_the_reasons_that_fuzz_prints(number):
     scenario, strategy = draw_scenario(number), ("--strategy", STRATEGIES[number % len(STRATEGIES)])
 
@@ -94,7 +92,7 @@ def own_reasons(run):
     return {name: reason for name, reason in run.reasons.items() if name in names}
 
 
-@draws(4)
+@draws()
 def test_check_prints_the_reasons_of_the_run_that_made_a_trace(number, tmp_path):
     run = unknown_run(number)
     run.trace.save(file := str(tmp_path / "run.jsonl"))
@@ -110,7 +108,7 @@ def test_check_prints_the_reasons_of_the_run_that_made_a_trace(number, tmp_path)
         assert "`run` says" in reason if check in own_reasons(run) else is_same
 
 
-@draws(2)
+@draws()
 def test_the_warning_about_eventually_has_the_reason_of_the_check(number):
     run = unknown_run(number, own_reasons)
     worker, parent = SettingsWatch(run.scenario), SettingsWatch(run.scenario)
@@ -177,7 +175,6 @@ def test_the_run_is_decided_at_the_time_that_its_reason_names():
     assert simulate(scenario).reasons["liveness"].endswith(f"due at {format_duration(due_us)}")
 
 
-@pytest.mark.lengthy
 def test_a_sweep_prints_the_reason_of_a_run(tmp_path):
     command = "sweep --vary failure_probability=0,1 --set liveness_deadline=1s --set acceptors=3"
     words = *command.split(), "--quick", "--seed", "5", "--jobs", "1", "--out", str(tmp_path)
@@ -190,7 +187,7 @@ def test_a_sweep_prints_the_reason_of_a_run(tmp_path):
     assert reason in " ".join(in_process(*words)[1].split())
 
 
-@draws(0)
+@draws()
 def test_a_sweep_of_any_scenario_prints_the_reasons_of_its_run(number, tmp_path):
     run = unknown_run(number, lambda run: run.client_history)
     options = "--replications", 1, "--seed", run.seed, "--jobs", 1, "--out", tmp_path
@@ -203,7 +200,7 @@ def test_a_sweep_of_any_scenario_prints_the_reasons_of_its_run(number, tmp_path)
     assert all(one in found["reason"] and one in text for one in run.reasons.values())
 
 
-@draws(3)
+@draws()
 def test_a_replay_of_any_unknown_run_gives_the_reason_of_its_check(number):
     run = unknown_run(number)
     for check, reason in run.reasons.items():
@@ -217,7 +214,7 @@ def test_a_replay_of_any_unknown_run_gives_the_reason_of_its_check(number):
         assert (replayed.verdict, reason in replayed.reason) == ("unknown", True), replayed.reason
 
 
-@pytest.mark.parametrize("exact", [True, pytest.param(False, marks=pytest.mark.lengthy)])
+@pytest.mark.parametrize("exact", [True, False])
 def test_a_replay_gives_the_reason_of_its_run(exact, tmp_path):
     slow = Scenario(requests=1, delay="100ms", liveness_deadline="300ms", horizon="400ms")
     Failure.of(slow, (), "liveness").save(file := tmp_path / "slow.json")
@@ -230,7 +227,7 @@ def test_a_replay_gives_the_reason_of_its_run(exact, tmp_path):
     assert run.reasons["liveness"] in " ".join(text.split())
 
 
-@draws(3)
+@draws()
 def test_a_property_that_passes_warns_of_a_check_that_never_decides(number):
     run = unknown_run(number, lambda run: run.reasons.keys() - {"something-chosen"})
 
@@ -247,7 +244,6 @@ def test_a_property_that_passes_warns_of_a_check_that_never_decides(number):
         assert run.reasons[check] in said
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("number", range(4))
 def test_a_property_that_fails_notes_the_reason(number):
     reasons = []

@@ -114,7 +114,7 @@ def crashes(*numbers, protocol=Member, **keys):
     return Scenario(protocol=protocol, requests=1, faults=faults, **keys)
 
 
-@draws(12)
+@draws()
 def test_a_majority_stays_up_also_in_a_replay_in_which_recovery_takes_longer(number):
     run = simulate(draw(number), seed=number, record="trace")
     slower = run.scenario.replace(params={"after": 0.7})
@@ -128,7 +128,7 @@ def test_a_majority_stays_up_also_in_a_replay_in_which_recovery_takes_longer(num
     assert 2 * max(map(most_down, (run, again, shrunk))) < len(slower.roles.servers)
 
 
-@draws(8)
+@draws()
 def test_a_node_that_never_recovers_is_a_violation(number):
     run = simulate(draw(number, Deaf), seed=number, record="trace")
 
@@ -136,7 +136,6 @@ def test_a_node_that_never_recovers_is_a_violation(number):
     assert run.verdict == ("violated" if has_begun else "ok")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("protocol", "verdict"), [(Member, "ok"), (Deaf, "unknown")])
 def test_a_search_without_a_deadline_is_ok_only_if_a_recovery_ends(protocol, verdict):
     assert fuzz(Scenario.named("own").replace(protocol=protocol), 12).verdict == verdict
@@ -147,7 +146,6 @@ class Hasty(Member):
         raise KeyError
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("fix", "verdict"), [(Member, "ok"), (Deaf, "unknown")])
 def test_a_fix_that_never_recovers_is_not_ok(fix, verdict):
     scenario = crashes(0, protocol=Hasty, liveness_deadline=None, stop_when="horizon")
@@ -225,8 +223,6 @@ def test_a_run_without_answers_says_if_its_timers_were_not_drawn(seed, up_to):
     assert ("lowest time" in reason) == (seed is None and up_to is not None)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 @pytest.mark.parametrize("wrong", [Deaf, Unreported])
 def test_a_shrunk_failure_passes_with_the_fix(wrong, tmp_path):

@@ -74,8 +74,6 @@ def throughput_and_remark(warm_up, **keys):
     return means["throughput"], remark_on_throughput(means.to_dict())
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @settings(max_examples=sized(ci=8, full=25))
 @given(
     st.integers(50, 2_000),
@@ -91,7 +89,6 @@ def test_a_throughput_is_that_of_the_load_or_has_a_remark(wait_ms, warm_up_ms, k
     assert remark or throughput == pytest.approx(50, rel=0.04)
 
 
-@pytest.mark.lengthy
 def test_a_longer_horizon_ends_the_remark_on_a_short_run():
     keys = {"batch_size": 200, "batch_wait": "1600ms"}
 
@@ -99,7 +96,6 @@ def test_a_longer_horizon_ends_the_remark_on_a_short_run():
     assert throughput_and_remark("900ms", horizon="8s", **keys) == (pytest.approx(50, 0.01), "")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("keys", "expected"),
     [
@@ -113,7 +109,6 @@ def test_a_cluster_that_does_not_keep_up_needs_no_longer_run(keys, expected):
     assert (throughput < 40, remark) == (True, expected)
 
 
-@pytest.mark.lengthy
 @settings(max_examples=10)
 @given(
     st.sampled_from(["0us", "5ms"]),
@@ -140,7 +135,6 @@ def test_a_latency_has_the_queue_of_the_client_but_not_its_disk():
     assert set(np.diff(simulate(queued).stats.reply_us[1:])) == {30_000}
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("fsync_ms", "per_second"), [(0, "25.0/s"), (20, "10.0/s")])
 def test_a_sweep_says_if_the_disk_of_a_client_lowers_the_throughput(fsync_ms, per_second):
     keys = ("arrivals=closed", "max_in_flight=1", "delay=10ms", f"fsync={fsync_ms}ms")

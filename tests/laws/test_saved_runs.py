@@ -69,8 +69,6 @@ def test_of_two_violations_the_one_that_ends_the_run_is_saved():
     assert_is_saved(run)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("name", MUTANTS)
 def test_a_run_of_each_built_in_bug_is_saved(name):
     assert_is_saved(replay(name))
@@ -79,7 +77,6 @@ def test_a_run_of_each_built_in_bug_is_saved(name):
         assert_is_saved(run)
 
 
-@pytest.mark.lengthy
 def test_a_drawn_run_is_saved_and_that_does_not_count_as_a_test_of_it():
     saved = []
 
@@ -100,9 +97,7 @@ def test_a_drawn_run_is_saved_and_that_does_not_count_as_a_test_of_it():
     assert all(saved)
 
 
-@pytest.mark.parametrize(
-    "strategy", [pytest.param(one, marks=pytest.mark.lengthy) for one in STRATEGIES]
-)
+@pytest.mark.parametrize("strategy", STRATEGIES)
 def test_the_run_of_each_strategy_is_saved(strategy):
     search = "duel", "--protocol", BUG, "--strategy", strategy
     limits = "--seeds", "500", "--max-failures", "1", "--no-shrink", "--jobs", "1"
@@ -113,7 +108,6 @@ def test_the_run_of_each_strategy_is_saved(strategy):
     assert (replayed["digest"], replayed["violations"]) == (ran["digest"], ran["violations"])
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("choices", [("--seed", "3"), ("--default-schedule",)])
 @pytest.mark.parametrize("file", ["bug.json", "new/folder/bug.json", "../beside/bug.json"])
 def test_the_commands_for_a_saved_run_open_it_wherever_it_is(choices, file):

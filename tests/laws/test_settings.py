@@ -109,16 +109,13 @@ def breaches(observe, command, keys, seed=0):
             yield f"{key} has an effect: {keys}, seed {seed}"
 
 
-LARGE = pytest.mark.slow, pytest.mark.deep
-
-
 @pytest.mark.parametrize(
     ("command", "count"),
     [
         (run, 25),
-        pytest.param(run, sized(ci=70, full=3_000), marks=LARGE),
-        pytest.param(search, sized(ci=5, full=300), marks=LARGE),
-        pytest.param(compare, sized(ci=6, full=300), marks=LARGE),
+        (run, sized(ci=70, full=3_000)),
+        (search, sized(ci=5, full=300)),
+        (compare, sized(ci=6, full=300)),
     ],
 )
 def test_without_a_key_that_has_no_effect_all_digests_are_equal(observe, command, count):
@@ -164,7 +161,7 @@ def messages_of(run):
     return [(one["time_us"], one["node"], one["message"], one["delays_us"]) for one in sent]
 
 
-@pytest.mark.parametrize("count", [30, pytest.param(sized(ci=100, full=3_000), marks=LARGE)])
+@pytest.mark.parametrize("count", [30, sized(ci=100, full=3_000)])
 def test_an_item_of_a_list_changes_the_run_or_gets_a_warning(count):
     found, kinds = [], set()
     for seed in range(count):
@@ -217,7 +214,6 @@ def test_a_warning_names_the_effect_that_is_left(observe, keys):
     assert list(breaches(observe, run, keys)) == []
 
 
-@pytest.mark.slow
 def test_a_key_that_one_protocol_of_a_sweep_uses_gets_no_warning(observe):
     assert claim_about("nodes", observe(compare, {"nodes": 5})[1]) is None
     assert claim_about("nodes", observe(compare, {"nodes": 5}, seed=1)[1]) == ""
@@ -231,7 +227,6 @@ def test_the_effect_in_one_scenario_limits_the_warning_about_all():
     assert claim_about("failed_at", said) == " beyond keeping the nodes up"
 
 
-@pytest.mark.lengthy
 def test_a_key_that_only_variants_of_a_search_use_gets_no_warning():
     scenario = Scenario(requests=4, drop=0.3, request_timeout_max="2s")
 
@@ -241,8 +236,6 @@ def test_a_key_that_only_variants_of_a_search_use_gets_no_warning():
     assert claim_about("request_timeout_max", (str(one.message) for one in caught)) is None
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @settings(
     max_examples=sized(ci=12, full=300), derandomize=True, database=None, deadline=None,
     suppress_health_check=list(HealthCheck), phases=[Phase.generate],
@@ -270,7 +263,7 @@ def replay(name, keys):
     return (document["digest"], document["verdicts"]), notes
 
 
-@pytest.mark.parametrize("count", [8, pytest.param(sized(ci=60, full=600), marks=LARGE)])
+@pytest.mark.parametrize("count", [8, sized(ci=60, full=600)])
 def test_replay_names_exactly_the_settings_that_leave_its_run_as_it_is(count):
     names = [name for name, one in MUTANTS.items() if one.check == "agreement"]
     kinds = set()

@@ -28,7 +28,7 @@ from paxos_des.testing import UntestedWarning, runs, scenarios
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
-SPELLINGS = "tests/spellings.py"
+SPELLINGS = "tests/common/spellings.py"
 SHORT = ["nemesis.until=500ms", "horizon=3s", "liveness_deadline=2s"]
 OF_EXAMPLES = [
     ("experiments/one_screen_paxos.py", "BuggyPaxos"),
@@ -38,7 +38,7 @@ OF_EXAMPLES = [
     ("experiments/raft/raft.py", "Raft"),
     ("experiments/two_phase_commit/protocol.py", "coordinator=Coordinator participant=Participant"),
     ("experiments/time_to_failure/in_sync.py", "controller=Controller broker=Broker"),
-    ("tests/converging.py", "TellsOnce"),
+    ("tests/common/converging.py", "TellsOnce"),
 ]
 OF_SPELLINGS = (
     "Diverges", "CallsBack", "ReceivesLate", "OnlySleeps", "ServesWhenGreeted", "ServesAnything",
@@ -74,8 +74,6 @@ def results_of(module, classes, seed):
     return run.verdicts, trace, said, scenario.names_asked, declared
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize(
     ("file", "classes"), [*OF_EXAMPLES, *((SPELLINGS, name) for name in OF_SPELLINGS)]
 )
@@ -101,8 +99,6 @@ def drawn_history(random, done):
     return history
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("seed", range(sized(ci=8, full=200)))
 def test_a_refactoring_changes_no_verdict_of_a_model(seed, tmp_path):
     module = refactored(ROOT / SPELLINGS, random := Random(seed), tmp_path)  # noqa: S311
@@ -126,7 +122,6 @@ def test_a_list_of_functions_in_eventually_is_checked():
     assert simulate(short(spellings.Diverges)).verdicts["converged"] == "violated"
 
 
-@pytest.mark.lengthy
 def test_a_list_that_the_nodes_use_is_said_to_be_not_checked():
     arguments = "lasting", "--protocol", "spellings:CallsBack", "--set", "horizon=2s"
 
@@ -245,7 +240,6 @@ def test_the_code_of_a_process_tells_whether_clients_ask(statement, rest, is_ask
 HIDES_REQUESTS = "yield self.receive(vars(paxos_des)['Request'])"
 
 
-@pytest.mark.lengthy
 def test_no_verdict_is_ok_if_a_process_waits_for_clients_that_were_left_out(tmp_path):
     protocol = process_class(tmp_path, HIDES_REQUESTS)
     scenario = as_scenario("own", protocol=protocol)
@@ -262,7 +256,6 @@ def test_no_verdict_is_ok_if_a_process_waits_for_clients_that_were_left_out(tmp_
             search_with_hypothesis(drawn)
 
 
-@pytest.mark.lengthy
 def test_hypothesis_draws_no_requests_for_processes_that_take_none():
     @settings(max_examples=5, database=None, deadline=None, derandomize=True)
     @given(scenarios(protocol=spellings.TakesNoRequests))
@@ -432,7 +425,6 @@ def test_a_dropped_call_is_named_with_its_line_and_keeps_the_verdict(statement, 
     assert run.verdict == "ok"
 
 
-@pytest.mark.lengthy
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 @pytest.mark.parametrize("seed", range(6))
 def test_a_dropped_call_is_named_wherever_it_has_moved(seed, tmp_path):
@@ -461,7 +453,6 @@ def test_a_dropped_wait_is_printed_with_the_exception_that_follows(statement, tm
     assert re.search(finding, printed)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "command",
     [
@@ -541,7 +532,6 @@ def test_a_repeated_failure_names_a_call_that_was_dropped_after_the_start(tmp_pa
         assert "`table['key']()`" in violation.dropped_calls[0]
 
 
-@pytest.mark.lengthy
 def test_fuzz_warns_of_a_call_that_only_its_failure_drops(tmp_path):
     scenario = drops_late(tmp_path, "table['key'](); raise ValueError")
 
@@ -558,7 +548,6 @@ def search_with_hypothesis(scenario):
     test()
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "search",
     [

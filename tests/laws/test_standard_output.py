@@ -60,7 +60,6 @@ def test_an_output_that_cannot_be_printed_is_refused(command, option):
     assert_refuses("cannot go to standard output", said)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("command", "option"), [one for one in OPTIONS if one[1] in PRINTED])
 def test_standard_output_gets_the_file_and_nothing_else(command, option):
     code, _, _ = in_process(command, *STARTS[command], option, "file")
@@ -81,7 +80,6 @@ def test_two_outputs_are_not_mixed(other):
     assert_refuses("cannot both write", in_process("run", "duel", "--trace", "-", *other))
 
 
-@pytest.mark.lengthy
 def test_what_a_protocol_prints_stays_out_of_the_trace():
     Path("loud.py").write_text(
         "from paxos_des import Node\n"

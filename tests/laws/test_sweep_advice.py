@@ -165,7 +165,7 @@ def with_late_requests(seed):
     return SPARSE.replace(**troubles[seed % len(troubles)], **pick(clients))
 
 
-@seeds(1, 30)
+@seeds(30)
 def test_late_by_timeout_is_what_each_seed_gains_and_advice_keeps_its_promise(seed):
     scenario, settings = with_late_requests(seed), {"seed": seed, "replications": 3}
 
@@ -225,7 +225,6 @@ def assert_promise_is_kept(sentence, before, after):
         ({"protocol": FailsOnRetries, "drop": 0.2, "nodes": 1, "horizon": "2s"}, None),
     ],
 )
-@pytest.mark.lengthy
 def test_a_sweep_names_the_timer_that_late_requests_waited_for(keys, cause):
     scenario = SPARSE.replace(**keys)
 
@@ -237,7 +236,7 @@ def test_a_sweep_names_the_timer_that_late_requests_waited_for(keys, cause):
         assert_promise_is_kept(sentence, table, swept(followed(sentence, scenario, {})[0])[0])
 
 
-@seeds(0, 6)
+@seeds(6)
 def test_a_timer_is_named_although_repeated_requests_would_do_its_work(seed):
     pick = Random(seed).choice
     scenario = SPARSE.replace(
@@ -255,7 +254,6 @@ def test_a_timer_is_named_although_repeated_requests_would_do_its_work(seed):
         assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
 
 
-@pytest.mark.lengthy
 def test_no_timer_is_tried_if_late_requests_wait_for_their_clients(monkeypatch):
     monkeypatch.delattr("paxos_des.sweep.late_requests._short_timers")
 
@@ -264,14 +262,12 @@ def test_no_timer_is_tried_if_late_requests_wait_for_their_clients(monkeypatch):
     assert causes(" ".join(said)) == [SOONER]
 
 
-@pytest.mark.lengthy
 def test_advice_on_a_varied_key_says_so():
     _, (sentence,) = swept(SPARSE.replace(links=OF_CLIENTS), {"request_timeout": ["2s", "40ms"]})
 
     assert "(set request_timeout=50ms, and do not vary request_timeout, to raise" in sentence
 
 
-@pytest.mark.lengthy
 def test_only_late_runs_are_repeated_and_of_those_without_a_quorum_only_one(monkeypatch):
     repeated, repeat = [], Trial.repeat
 
@@ -285,7 +281,6 @@ def test_only_late_runs_are_repeated_and_of_those_without_a_quorum_only_one(monk
     assert repeated == [(3, 0)]
 
 
-@pytest.mark.lengthy
 def test_a_point_has_no_mean_if_a_repetition_is_given_up(monkeypatch):
     monkeypatch.setattr("paxos_des.sweep.trials.SENDS_MIN", 40)
     monkeypatch.setattr("paxos_des.sweep.trials.SENDS_PER_MESSAGE", 0)
@@ -299,7 +294,7 @@ def test_a_point_has_no_mean_if_a_repetition_is_given_up(monkeypatch):
     assert re.fullmatch(r"late by timeout is not known: .* is given up, because .*", sentence)
 
 
-@seeds(0, 6)
+@seeds(6)
 def test_a_second_run_that_violates_a_check_gives_no_gain_but_a_warning(seed):
     protocol, check = [(CountsRetries, "linearizability"), (FailsOnRetries, "no-exceptions")][
         seed % 2
@@ -318,7 +313,7 @@ def test_a_second_run_that_violates_a_check_gives_no_gain_but_a_warning(seed):
     assert sentence.endswith(f"seed {short['seed'][is_violated].min()} violates {check}")
 
 
-@seeds(0, 6)
+@seeds(6)
 def test_dead_runs_hide_no_warning_about_the_others(seed):
     keys, cause = [
         ({"links": OF_CLIENTS}, SOONER),
@@ -346,7 +341,6 @@ def test_dead_runs_hide_no_warning_about_the_others(seed):
         ({"protocol": Flushes}, {"params.color": range(6)}, "in at least 3 other combinations"),
     ],
 )
-@pytest.mark.lengthy
 def test_a_warning_counts_the_other_rows_that_its_advice_helps(keys, vary, end):
     _, said = swept(SPARSE.replace(**keys), vary)
 
@@ -354,7 +348,6 @@ def test_a_warning_counts_the_other_rows_that_its_advice_helps(keys, vary, end):
     assert sentence.partition("; likewise ")[2] == (end or "")
 
 
-@pytest.mark.lengthy
 def test_advice_says_which_verdicts_it_makes_unknown(monkeypatch):
     repeat = Trial.repeat
 
@@ -368,8 +361,7 @@ def test_advice_says_which_verdicts_it_makes_unknown(monkeypatch):
     assert sentence.endswith("%, but the verdict of seeds 0, 2 is then unknown)")
 
 
-@pytest.mark.lengthy
-@seeds(2, 24)
+@seeds(24)
 def test_advice_brings_a_late_fault_into_the_measured_time(seed):
     pick = Random(seed).choice
     load = [{}, CLOSED, {"arrivals": "poisson", "arrival_rate": 10}, {"clients": 3}]
@@ -390,7 +382,7 @@ def test_advice_brings_a_late_fault_into_the_measured_time(seed):
         assert complaints(followed(sentence, scenario, settings)[0]) == [], sentence
 
 
-@seeds(2, 24)
+@seeds(24)
 def test_advice_gives_a_sweep_something_to_measure(seed):
     pick = Random(seed).choice
     load = [{}, CLOSED, {"arrivals": "poisson", "arrival_rate": 0.3}]
@@ -410,7 +402,7 @@ def test_advice_gives_a_sweep_something_to_measure(seed):
     assert table["availability"].notna().any()
 
 
-@seeds(1, 8)
+@seeds(8)
 def test_an_advised_warm_up_leaves_the_start_up_out(seed):
     pick = Random(seed).choice
     delay, horizon = pick([("200ms", "3s"), ("400ms", "2s"), ("450ms", "2200ms"), ("90ms", "2s")])
@@ -423,7 +415,6 @@ def test_an_advised_warm_up_leaves_the_start_up_out(seed):
     assert (table["throughput"].mean(), said) == (pytest.approx(50, rel=0.08), [])
 
 
-@pytest.mark.lengthy
 def test_dead_runs_do_not_hide_the_advice_on_a_warm_up():
     scenario = SPARSE.replace(protocol=Echo, nodes=1, delay="200ms", failure_probability=0.5)
 
@@ -433,7 +424,7 @@ def test_dead_runs_do_not_hide_the_advice_on_a_warm_up():
     assert sentence.endswith("an answer takes 400 ms (set a warm-up of 600ms)")
 
 
-@seeds(0, 8)
+@seeds(8)
 def test_a_stall_after_the_first_answer_is_not_called_start_up(seed):
     pick = Random(seed).choice
     pause = {"at": pick(["200ms", "300ms"]), "pause": "acceptor-*", "duration": "2500ms"}
@@ -449,7 +440,7 @@ def test_a_stall_after_the_first_answer_is_not_called_start_up(seed):
     assert abs(table["start_up_bias"][0]) <= share
 
 
-@seeds(1, 8)
+@seeds(8)
 def test_a_backlog_is_not_called_start_up_after_the_first_answer(seed):
     pick = Random(seed).choice
     trouble = pick([{"links": TO_ACCEPTORS}, {"drop": 0.2}, {"faults": CRASH}])
@@ -463,7 +454,7 @@ def test_a_backlog_is_not_called_start_up_after_the_first_answer(seed):
         assert next(one["time_us"] for one in trace if one["event"] == "complete") >= warm_up_us
 
 
-@seeds(0, 3)
+@seeds(3)
 def test_a_stationary_start_has_the_share_of_time_down_of_a_long_run(seed):
     random = Random(seed)
     up_s, down_s = random.choice([(60, 60), (30, 90), (90, 45)])
@@ -492,7 +483,6 @@ def printed(options, out):
 @pytest.mark.parametrize(
     "source", ["", "steady", "--scenario steady --plot", "{folder}/plan.toml", "{folder}/keys.toml"]
 )
-@pytest.mark.lengthy
 def test_a_sweep_without_its_only_varied_key_has_one_row(source, tmp_path):
     (tmp_path / "plan.toml").write_text('scenario = "steady"\n[vary]\n')
     (tmp_path / "keys.toml").write_text('arrivals = "open"\nrequests = 100\n')
@@ -547,7 +537,7 @@ def test_a_row_without_requests_says_why(options, reason, tmp_path):
     assert table["availability"].isna().sum() == said.count(reason) == 1
 
 
-@seeds(0, 8)
+@seeds(8)
 def test_the_advised_fault_fails_the_primary_in_the_measured_time(seed, tmp_path):
     pick = Random(seed).choice
     time = pick(["--set horizon=800ms --deadline 100ms", "--warm-up 1500ms", "--set failed_at=2s"])
@@ -565,7 +555,7 @@ def test_the_advised_fault_fails_the_primary_in_the_measured_time(seed, tmp_path
     assert (table["primary_failed"][0], table["availability"][0] < 1) == (1, True)
 
 
-@seeds(0, 4)
+@seeds(4)
 def test_open_arrivals_keep_requests_coming_in_an_outage(seed, tmp_path):
     think = ["", "--set think_max=20ms", "--set think_min=20ms --set think_max=20ms"][seed % 3]
     options = (
@@ -582,7 +572,6 @@ def test_open_arrivals_keep_requests_coming_in_an_outage(seed, tmp_path):
     assert not table["client_wait_us"][0].any()
 
 
-@pytest.mark.lengthy
 def test_a_run_with_too_few_nodes_stands_only_for_those_with_the_same_ones_down():
     scenario = SPARSE.replace(protocol=Echo, nodes=3, failure_probability=0.7, **CLOSED)
 

@@ -34,7 +34,7 @@ def swept(scenario, vary=None, **settings):
     return table, "\n".join(str(one.message) for one in caught)
 
 
-@seeds(2, 30)
+@seeds(30)
 def test_the_laws_of_a_row_hold_whichever_clients_stop_with_the_quorum(seed):
     pick = Random(seed).choice
     from_ms, for_ms, clients = pick([402, 710]), pick([100, 600, 9_000]), pick([1, 3])
@@ -66,7 +66,7 @@ def test_the_laws_of_a_row_hold_whichever_clients_stop_with_the_quorum(seed):
         )
 
 
-@seeds(3, 16)
+@seeds(16)
 def test_a_client_that_stops_does_not_make_a_healthy_cluster_look_broken(seed):
     pick = Random(seed).choice
     fault = {"at": pick(["160ms", "310ms"]), pick(["crash", "pause"]): "client-0"}
@@ -84,7 +84,7 @@ def test_a_client_that_stops_does_not_make_a_healthy_cluster_look_broken(seed):
     assert row.throughput > 20  # that of one client
 
 
-@seeds(3, 12)
+@seeds(12)
 def test_no_time_without_an_answer_is_longer_than_the_longest_wait(seed):
     pick = Random(seed).choice
     scenario = STEADY.replace(
@@ -107,7 +107,6 @@ def test_no_time_without_an_answer_is_longer_than_the_longest_wait(seed):
         None,
     ],
 )
-@pytest.mark.lengthy
 def test_an_outage_at_the_end_makes_a_longer_one_a_lower_bound(last):
     first = {"at": "200ms", "pause": "acceptor-*", "duration": "900ms"}
     table, _ = swept(STEADY.replace(faults=[first, last] if last else [first]), replications=2)
@@ -116,7 +115,6 @@ def test_an_outage_at_the_end_makes_a_longer_one_a_lower_bound(last):
     assert ("no_answer_max_us" in summarize(table)["lower_bounds"][0]) == bool(last)
 
 
-@pytest.mark.lengthy
 def test_no_result_is_plain_if_no_client_was_up(tmp_path):
     vary = {"outage": {"none": {}, "crash": {"faults": [CRASH]}}}
     table, _ = swept(REGIONS, vary, replications=2)
@@ -143,7 +141,6 @@ def test_a_sweep_without_a_client_names_it():
         swept(REGIONS.replace(faults=[CRASH]), warm_up="1s")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("horizon", ["3s", "4300ms"])
 @pytest.mark.parametrize(
     "limits",
@@ -166,7 +163,6 @@ def test_a_queue_that_grows_is_blamed_on_its_limit_and_not_on_the_run(limits, ho
     assert table["burst_bias"][0] == 0
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "keys",
     [

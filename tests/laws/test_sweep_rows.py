@@ -47,7 +47,7 @@ def rows_of(text):
     return [dict(zip(titles, row, strict=True)) for row in rows]
 
 
-@seeds(6, 30)
+@seeds(30)
 def test_a_cluster_that_keeps_up_has_the_throughput_of_its_load(seed, recwarn):
     pick = Random(seed).choice
     clients, gap_ms = pick([(1, 20), (2, 50)])
@@ -66,8 +66,7 @@ def test_a_cluster_that_keeps_up_has_the_throughput_of_its_load(seed, recwarn):
     assert table["throughput"].mean() == pytest.approx(clients * 1000 / gap_ms, rel=0.05)
 
 
-@pytest.mark.lengthy
-@seeds(4, 60)
+@seeds(60)
 def test_a_row_has_the_throughput_of_its_load_or_names_the_start_up(seed, tmp_path):
     pick = Random(seed).choice
     delay = pick(["1ms", "20ms", "200ms", "400ms", "uniform 100ms 200ms", "exponential 80ms"])
@@ -93,12 +92,11 @@ def test_a_row_has_the_throughput_of_its_load_or_names_the_start_up(seed, tmp_pa
         {"drop": 0.05},
     ],
 )
-@pytest.mark.lengthy
 def test_overload_outages_and_loss_are_not_called_start_up(keys):
     assert abs(sweep({}, STEADY.replace(**keys), replications=1)["start_up_bias"][0]) < 0.025
 
 
-@seeds(1, 5)
+@seeds(5)
 def test_a_row_counts_its_runs_without_requests(seed, tmp_path):
     scenario = STEADY.replace(arrivals="poisson", arrival_rate=0.4)
     empty = sum(
@@ -142,7 +140,6 @@ def test_a_cluster_that_falls_behind_has_the_throughput_of_its_processor(delay):
     )
 
 
-@pytest.mark.lengthy
 def test_a_backlog_at_the_start_does_not_raise_the_throughput_above_the_load():
     scenario = STEADY.replace(initial_primaries="none", request_timeout="300ms")
 
@@ -181,8 +178,7 @@ def quorum_system(kind, random):
     return kind, size, *(list(combinations(range(size), one)) for one in (first, second))
 
 
-@pytest.mark.lengthy
-@seeds(2, 10)
+@seeds(10)
 @pytest.mark.parametrize("kind", ["majority", "flexible", "grid"])
 def test_a_run_is_available_exactly_if_its_quorums_are_up(kind, seed):
     quorums, size, first, second = quorum_system(kind, Random(seed))
@@ -199,7 +195,6 @@ def test_a_run_is_available_exactly_if_its_quorums_are_up(kind, seed):
         assert row.availability == row.quorum_up == is_up, (quorums, down)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", ["majority", "flexible", "grid"])
 def test_the_interval_of_availability_has_the_exact_probability(kind):
     quorums, size, _, second = quorum_system(kind, Random(1))
@@ -216,7 +211,6 @@ def test_the_interval_of_availability_has_the_exact_probability(kind):
     assert found.low < exact < found.high
 
 
-@pytest.mark.lengthy
 def test_a_random_order_of_failures_has_an_interval(tmp_path):
     options = (
         "--set 'quorums=grid 2 3' --set acceptors=6 --set failed_acceptors=3 --set failed_at=1s "
@@ -228,8 +222,7 @@ def test_a_random_order_of_failures_has_an_interval(tmp_path):
     assert [one["availability"] for one in rows] == ["0.0%", "50.0% (31.3-68.7)"]  # exactly: 60 %
 
 
-@pytest.mark.lengthy
-@seeds(4, 30)
+@seeds(30)
 def test_text_json_and_table_agree_and_chance_has_an_interval(seed, tmp_path):
     pick = Random(seed).choice
     vary = pick(["drop=0,0.2", "failed_nodes=1,3", "failure_probability=0,0.5", "duplicate=0,0.5"])
@@ -296,7 +289,7 @@ def assert_agree(row, point, runs):
             assert len(set(runs[name])) == 1
 
 
-@seeds(0, 4)
+@seeds(4)
 def test_a_row_with_dead_and_healthy_runs_reads_right(seed, tmp_path):
     """The numbers are those of the traces. A run without a quorum answers nothing."""
     scenario = SPARSE.replace(failure_probability=0.35, acceptors=3)
@@ -324,7 +317,7 @@ def test_a_row_with_dead_and_healthy_runs_reads_right(seed, tmp_path):
         assert float(low or number) * UNITS[unit] == pytest.approx(low_us, rel=0.02)
 
 
-@seeds(1, 12)
+@seeds(12)
 def test_a_wait_is_called_a_lower_bound_if_the_run_ended_before_its_answer(seed):
     """One client asks without a pause, so that it waits from each answer to the next."""
     times = "exponential 300ms"
@@ -350,7 +343,6 @@ def test_a_wait_is_called_a_lower_bound_if_the_run_ended_before_its_answer(seed)
     assert ("no_answer_max_us" in summarize(table)["lower_bounds"][0]) == is_open
 
 
-@pytest.mark.lengthy
 def test_one_dead_run_does_not_hide_that_the_quantile_may_be_small(tmp_path):
     (row,) = rows_of(printed("--vary failure_probability=0.1 --seeds 0:30", tmp_path))
     axes = plot_service(pd.read_parquet(tmp_path / "table.parquet")).axes[-1]
@@ -360,7 +352,6 @@ def test_one_dead_run_does_not_hide_that_the_quantile_may_be_small(tmp_path):
     assert 0.002 < low < 0.004
 
 
-@pytest.mark.lengthy
 def test_a_row_has_the_changes_of_leader(tmp_path):
     options = (
         """--set 'faults=[{at="1500ms",crash="primary",duration="1s"}]' --set horizon=8s """
@@ -373,7 +364,7 @@ def test_a_row_has_the_changes_of_leader(tmp_path):
     assert list(summarize(pd.read_parquet(tmp_path / "table.parquet"))["leader_changes"]) == [2, 1]
 
 
-@seeds(1, 8)
+@seeds(8)
 def test_no_request_waits_for_its_client_if_only_the_leaders_lose_messages(seed):
     links = [{"from": "leader-*", "to": "acceptor-*", "drop": Random(seed).choice([0.1, 0.2])}]
     scenario = STEADY.replace(links=links, failed_acceptors=2, state_machine="kv")
@@ -390,8 +381,7 @@ def test_a_throughput_of_zero_is_not_taken_for_a_share():
     assert summarize(table, "throughput", "drop")["high"][0] == 0
 
 
-@pytest.mark.lengthy
-@seeds(6, 20)
+@seeds(20)
 def test_a_row_says_whether_the_primary_failed(seed):
     pick = Random(seed).choice
     keys = pick(
@@ -406,7 +396,6 @@ def test_a_row_says_whether_the_primary_failed(seed):
         assert row.primary_failed == (trace[at]["node"] == named[-1])
 
 
-@pytest.mark.lengthy
 def test_a_sweep_that_spares_the_primary_says_how_to_fail_it(tmp_path):
     options = "--vary failed_leaders=0,1 --set failed_at=1s --replications 1"
 
@@ -419,7 +408,7 @@ def test_a_sweep_that_spares_the_primary_says_how_to_fail_it(tmp_path):
     assert "never" not in then
 
 
-@seeds(1, 3)
+@seeds(3)
 def test_different_protocols_state_their_numbers_of_nodes(seed, tmp_path):
     nodes, acceptors = Random(seed).sample(range(2, 8), 2)
     options = (
@@ -467,7 +456,7 @@ class Recovers(Echo):
         self.ends_recovery()
 
 
-@seeds(3, 10)
+@seeds(10)
 def test_a_recovering_node_is_not_up(seed):
     starts_ms = Random(seed).sample(range(50, 500, 50), 2)
     faults = [{"at": f"{at}ms", "crash": "node-0", "duration": "10ms"} for at in starts_ms]
@@ -479,7 +468,6 @@ def test_a_recovering_node_is_not_up(seed):
     assert row.quorum_up == pytest.approx(1 - 1000 * down_ms / row.simulated_us)
 
 
-@pytest.mark.lengthy
 def test_keys_only_have_to_fit_the_protocols_that_run(tmp_path):
     faults = 'faults=[{at="1s",fail="node-2"}]'
     plan, full = tmp_path / "plan.toml", tmp_path / "full.toml"
@@ -500,7 +488,6 @@ def test_a_lower_bound_is_that_of_the_summary(tmp_path):
     assert point.unknown == 2
 
 
-@pytest.mark.lengthy
 def test_a_quantile_in_which_all_runs_agree_has_no_interval(tmp_path):
     options = "--vary delay=26ms --deadline 100ms --warm-up 500ms --replications 3"
 

@@ -48,9 +48,7 @@ def lines_of(axes):
     return [one for one in axes.lines if one.get_linestyle() in (":", "-")]
 
 
-@pytest.mark.parametrize(
-    "seed", [0, 1, *(pytest.param(one, marks=pytest.mark.lengthy) for one in range(2, 15))]
-)
+@pytest.mark.parametrize("seed", range(15))
 def test_a_table_knows_its_varied_keys(seed):
     random = Random(seed)
     keys = random.sample(list(VALUES), 1 + (seed + 1) % 3)
@@ -112,7 +110,6 @@ def test_a_file_that_is_no_table_is_refused(file, says):
         load_table(file)
 
 
-@pytest.mark.lengthy
 def test_one_panel_is_saved_alone():
     axes = plot_metric(sweep({"acceptors": "3:6:2"}, SHORT, replications=1), "latency_us")
 
@@ -130,7 +127,6 @@ def test_the_csv_of_the_command_has_the_numbers_of_its_json():
     assert [*Path().iterdir()] == [Path("s.csv")]
 
 
-@pytest.mark.lengthy
 def test_without_a_folder_all_rows_are_printed_and_no_file_is_replaced():
     Path("service.pdf").write_bytes(b"mine")
 

@@ -70,13 +70,11 @@ def test_a_wait_that_a_message_can_outlast_is_no_fix(number):
     assert verdict_with(late_copy(RARELY_SLOW), wait) == "violated"
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("drop", "expected"), [(0, "ok"), (0.0001, "violated")])
 def test_a_wait_beyond_the_longest_delay_is_a_fix_unless_messages_get_lost(drop, expected):
     assert verdict_with(late_copy(RARELY_SLOW.replace(drop=drop)), 2) == expected
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("wait", "expected"), [(0.3, "violated"), (0.6, "ok")])
 def test_a_timeout_has_to_outlast_the_longest_pause_of_the_nemesis(wait, expected):
     nemesis = {"kinds": ["pause"], "lasts": ["1ms", "500ms"], "until": "1s"}

@@ -2,7 +2,6 @@
 
 from typing import Any
 
-import pytest
 from host import RecordingHost
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -108,7 +107,6 @@ def outcome(target: Any, method: str, arguments: tuple[Any, ...]) -> object:  # 
         return type(error)
 
 
-@pytest.mark.lengthy
 @settings(max_examples=200)
 @given(steps=steps)
 def test_storage_changes_as_dicts_and_lists_do_and_is_restored_after_any_write(

@@ -52,7 +52,6 @@ def beliefs(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
     return [one for one in run.trace if one["event"] == "primary" and one["time_us"] > 90_000]
 
 
-@pytest.mark.lengthy
 def test_with_highest_ballot_all_follow_the_leader_whose_timeout_ends_first() -> None:
     elected = set()
     for seed in range(20):

@@ -8,6 +8,7 @@ EVERYTHING = Scenario.named("everything").with_settings(["nemesis.from=0s"])
 
 
 @pytest.mark.parametrize("seed", [1499, 9058, 11391])
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_snapshot_that_is_installed_may_be_lost_in_a_crash(seed: int) -> None:
     """The checks took it for durable, although the crash came before the disk had it."""
     assert simulate(EVERYTHING, seed=seed, record="nothing").verdict == "ok"

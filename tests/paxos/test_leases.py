@@ -2,8 +2,6 @@
 
 from typing import Any
 
-import pytest
-
 from paxos_des import Scenario, simulate
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
@@ -36,7 +34,6 @@ class Careless(Acceptor):
         return False
 
 
-@pytest.mark.lengthy
 def test_a_primary_that_is_cut_off_answers_nothing_stale() -> None:
     """The other takes over when the lease has run out, and not before; also by clocks that are as
     wrong as they may be.

@@ -9,7 +9,6 @@ from paxos_des.paxos.types import Command
 from tests.paxos.pool import Pool
 
 
-@pytest.mark.lengthy
 def test_nothing_chosen_is_lost_and_all_come_to_the_same() -> None:
     """What the pool checks at each step, and that it ends well when nothing more befalls it."""
     counts: Counter[str] = Counter()

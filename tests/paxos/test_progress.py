@@ -26,15 +26,12 @@ def warnings_of(function, *arguments, **options):
     return "\n".join(str(warning.message) for warning in caught)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_drawn_clusters_answer_within_their_bound_and_later_without_a_wait():
     for seed in range(sized(ci=50, full=5_000)):
         assert misses(draw(seed), seed) == [], seed
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", [488, 491, 674])
 def test_the_old_rules_break_that_law(seed):
     drawn = draw(seed)
@@ -147,7 +144,6 @@ def test_the_command_says_the_reason_once(options):
     assert errors.count("leaders store no log") == 1
 
 
-@pytest.mark.lengthy
 def test_a_sweep_names_the_points_that_stall():
     scenario = stall("missed-prepare", faults=[], requests=30)
     vary = {"delay": ["20ms", "300ms", "400ms"]}

@@ -211,8 +211,6 @@ def lasting(leaves, seed):
     )
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("leaves", [["deaf"], ["one-link", "crash"], STATES], ids="-".join)
 def test_only_with_the_key_does_paxos_survive_all_lasting_faults(leaves):
     def verdicts(**keys):

@@ -3,7 +3,6 @@
 from collections import Counter
 from typing import Any
 
-import pytest
 from sizes import sized
 
 from experiments.seeds.run import Outcome, outcome_of, outcomes_of
@@ -48,8 +47,6 @@ def test_on_lossy_links_and_under_faults_all_values_are_chosen() -> None:
         assert run.stats.messages["Nack"] > 0, seed
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_with_many_seeds_all_choose_all_values() -> None:
     seeds = sized(ci=20, full=2_000)
 
@@ -101,7 +98,6 @@ VARIATIONS: tuple[dict[str, Any], ...] = (
 )
 
 
-@pytest.mark.lengthy
 def test_variations_are_safe_and_have_every_value_chosen_and_answered() -> None:
     for variation in VARIATIONS:
         scenario = Scenario(**{"requests": 30, "horizon": "300s", **variation})

@@ -36,7 +36,6 @@ def _snapshotting() -> Iterator[ProtocolDefinition]:
         yield protocol
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", ["multi-paxos", "snapshotting"])
 def test_a_woken_leader_comes_to_the_same_history(protocol: str) -> None:
     run = simulate(SCENARIO.replace(faults=SLEEPS, protocol=protocol), seed=1)
@@ -50,7 +49,6 @@ def test_a_woken_leader_comes_to_the_same_history(protocol: str) -> None:
     assert run.verdict == "ok"
 
 
-@pytest.mark.lengthy
 def test_a_lost_leader_is_not_waited_for_and_gets_a_snapshot() -> None:
     late = ({"at": "0s", "fail": "leader-0"}, {"at": "30s", "heal": "leader-0"})
     scenario = SCENARIO.replace(faults=late, protocol="snapshotting", grace_period="40s")

@@ -43,7 +43,6 @@ def assert_kept(name: str, outcomes: Iterable[Outcome]) -> Counter[str]:
 
 
 @pytest.mark.parametrize("name", SHIPPED)
-@pytest.mark.lengthy
 def test_a_scenario_with_faults_is_survived(name: str) -> None:
     """Every check holds, all requests are answered, and all leaders learn the same."""
     outcomes = [outcome_of(Scenario.named(name), seed) for seed in range(FEW)]
@@ -56,8 +55,6 @@ def test_a_scenario_with_faults_is_survived(name: str) -> None:
         assert {outcome.is_bounded for outcome in outcomes} == {True, False}
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("name", SHIPPED)
 def test_a_scenario_with_faults_is_survived_and_has_each_of_its_faults(name: str) -> None:
     scenario, seeds = Scenario.named(name), range(sized(ci=20, full=1_000))

@@ -132,7 +132,6 @@ def test_a_fix_is_judged_by_the_checks_that_have_found_the_failure():
     assert set(checks_for_fix(classic)) & {*CLASSIC, *LAWS} == set(CLASSIC)
 
 
-@pytest.mark.lengthy
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_fix_that_departs_from_classic_paxos_turns_a_failure_of_safety_green():
     unsafe_run().save("found.json")
@@ -142,7 +141,6 @@ def test_a_fix_that_departs_from_classic_paxos_turns_a_failure_of_safety_green()
     assert (code, "--check safety --max-seconds" in printed) == (0, True)
 
 
-@pytest.mark.lengthy
 def test_the_replay_of_a_classic_failure_names_safety():
     simulate(duel(SAFE), seed=0).save("found.json")
     code, printed, _ = in_process("replay", "found.json")
@@ -160,7 +158,6 @@ class ForgetsVotes(Acceptor):
         super()._on_prepare_all(sender, prepare)
 
 
-@pytest.mark.lengthy
 def test_a_failing_run_that_breaks_a_law_needs_no_second_search():
     limits = {"protocol": ForgetsVotes, "seeds": 20, "max_failures": 1, "shrink": False}
     safety = fuzz(**limits).safety
@@ -170,7 +167,6 @@ def test_a_failing_run_that_breaks_a_law_needs_no_second_search():
     assert (safety.seed, safety.message) == (bug.report.seed, bug.failure.message)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("checks", [(), ("--check", "safety")])
 def test_a_run_that_breaks_a_law_is_the_whole_answer(checks):
     words = "fuzz", "--protocol", f"{__name__}:ForgetsVotes", "--max-failures", "1", "--jobs", "1"
@@ -216,7 +212,6 @@ class DeletesPromiseFirst(Acceptor):
         super()._on_accept(sender, accept)
 
 
-@pytest.mark.lengthy
 def test_a_lost_promise_is_not_excused_because_no_law_has_noticed_it():
     report = fuzz(protocol=DeletesPromiseFirst, seeds=45, shrink=False)
 
@@ -229,7 +224,6 @@ def search(protocol, *options):
     return in_process("fuzz", *DUEL, *words, *options)
 
 
-@pytest.mark.lengthy
 def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
     code, printed, _ = search(UNSAFE, "--seeds", "100", "--out", "found")
     _, _, verdict, _, command, *_ = printed.splitlines()
@@ -243,7 +237,6 @@ def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
     assert "found/proposals-" in printed.replace("\\", "/")
 
 
-@pytest.mark.lengthy
 def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
     code, printed, _ = search(SAFE, "--seeds", "8")
     departs = "The change departs from classic Paxos (the rule ballots)"
@@ -258,7 +251,6 @@ def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
     assert search(SAFE, "--seeds", "8", "--check", "safety")[0] == 0
 
 
-@pytest.mark.lengthy
 def test_a_continued_search_tries_only_the_further_seeds_with_safety(tmp_path):
     command = f"paxos-des fuzz --protocol {SAFE} --max-failures 1 --no-shrink --out found --seeds"
     type_all(f"```console\n$ {command} 4\n$ {command} 7\n$ {command} 7\n```", tmp_path)
@@ -269,7 +261,6 @@ def test_a_continued_search_tries_only_the_further_seeds_with_safety(tmp_path):
     assert {4, 7} <= set(counts)
 
 
-@pytest.mark.lengthy
 def test_the_search_with_safety_ends_with_the_time_of_the_user():
     report = fuzz(protocol=SAFE, max_seconds=2, max_failures=1, shrink=False)
 
@@ -279,14 +270,12 @@ def test_the_search_with_safety_ends_with_the_time_of_the_user():
 @pytest.mark.parametrize(
     ("protocol", "checks"), [(SAFE, {"checks": ["ballots"]}), ("accept-below-promise", {})]
 )
-@pytest.mark.lengthy
 def test_there_is_no_second_search_for_named_checks_or_a_built_in_bug(protocol, checks):
     report = fuzz(protocol=protocol, seeds=3, max_failures=1, shrink=False, **checks)
 
     assert (report.bugs[0].failure.check in CLASSIC, report.safety) == (True, None)
 
 
-@pytest.mark.lengthy
 def test_hypothesis_takes_the_checks():
     def drawn(protocol, examples, **checks):
         test = given(runs(duel(protocol), **checks))(lambda run: assert_safe(run))  # noqa: PLW0108 - `given` needs a new function

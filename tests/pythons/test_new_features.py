@@ -224,7 +224,6 @@ def paxos_des(folder, source, command):
     return done.returncode, done.stdout + done.stderr
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "source",
     [pytest.param(ANNOTATED, marks=since(3, 14)), pytest.param(LAZY, marks=since(3, 15))],
@@ -239,7 +238,6 @@ def test_what_python_leaves_for_later_reaches_the_workers(source, tmp_path):
 
 
 @since(3, 15)
-@pytest.mark.lengthy
 def test_an_adapter_cannot_share_its_library_by_a_lazy_import(tmp_path):
     code, output = paxos_des(tmp_path, LAZY, "run --protocol mine.py:Shares")
 

@@ -64,9 +64,7 @@ def run_of(row, **keys):
     return simulate(scenario_of(row), seed=row.get("seed"), schedule=row.get("schedule"), **keys)
 
 
-@pytest.mark.parametrize(
-    "release", ["0139ed0", "9d8db074", pytest.param("66b47dc7", marks=pytest.mark.lengthy)]
-)
+@pytest.mark.parametrize("release", ["0139ed0", "9d8db074", "66b47dc7"])
 def test_a_scenario_and_a_seed_keep_their_digest(project, release, monkeypatch):
     if release == "0139ed0":  # it names files in `experiments`
         monkeypatch.chdir(ROOT)
@@ -100,7 +98,6 @@ def test_a_failure_by_the_second_bug_of_a_mutant_repeats_and_names_todays_rules(
 
 
 @pytest.mark.parametrize(("release", "folder"), FAILURES)
-@pytest.mark.lengthy
 def test_a_failure_and_its_token_replay_with_their_digest(project, folder):
     (file,) = project.glob(f"{folder}/*.json")
     digest = json.loads(file.read_bytes())["digest"]
@@ -134,13 +131,11 @@ def generated_test(folder):
 
 
 @pytest.mark.parametrize(("release", "folder"), FAILURES)
-@pytest.mark.lengthy
 def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
     with pytest.raises(AssertionError, match="is again violated"):
         generated_test(project / folder)()
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("release", "folder", "file", "fix"),
     [
@@ -173,7 +168,6 @@ def test_a_generated_test_passes_after_the_fix(project, folder, file, fix):
         ("66b47dc7", "counter.jsonl"),
     ],
 )
-@pytest.mark.lengthy
 def test_a_trace_is_checked_and_shown(project, trace):
     needs_model = trace == "register.jsonl"  # `check` imports it only if told
     assert in_process("check", str(project / trace))[0] == (3 if needs_model else 0)
@@ -189,7 +183,6 @@ def test_a_trace_is_checked_and_shown(project, trace):
         ("66b47dc7", "mutant", ""),  # the same code continues this journal, without the notice
     ],
 )
-@pytest.mark.lengthy
 def test_fuzzing_takes_the_folder_of_its_journal(project, folder, notice):
     command = "fuzz duel --protocol accept-below-promise --check agreement --seeds 0:200"
 

@@ -162,10 +162,8 @@ def test_a_damaged_trace_is_refused_with_its_line(tmp_path, capsys):
         ("hunt duel --seeds 0:3 --strategy pos --stop-after=1", 0, "the nearest one, pct"),
         ("hunt duel --seeds 0:3 --out hunt", 0, "saved agreement-6815261ca4.json"),
         ("shrink own-value --check validity", 2, "a check that the schedule violates"),
-        pytest.param("plot sweep", 0, "sweep --plot", marks=pytest.mark.lengthy),
-        pytest.param(
-            "sweep plan.toml --quick --out sweep", 0, "current", marks=pytest.mark.lengthy
-        ),
+        ("plot sweep", 0, "sweep --plot"),
+        ("sweep plan.toml --quick --out sweep", 0, "current"),
     ],
 )
 @pytest.mark.usefixtures("copy")
@@ -174,7 +172,7 @@ def test_an_old_command_works_and_names_the_new_one(command, code, notice, capsy
     assert notice in capsys.readouterr().err
 
 
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_plan_measures_what_it_measured(copy):
     study = import_module("paxos_des.study")
     old = study.read_results("sweep")
@@ -185,7 +183,6 @@ def test_a_plan_measures_what_it_measured(copy):
     assert new.columns == {name: pytest.approx(cells) for name, cells in old.columns.items()}
 
 
-@pytest.mark.lengthy
 @pytest.mark.usefixtures("copy")
 def test_each_point_of_a_plan_is_read_and_estimated():
     results = import_module("paxos_des.study").read_results("sweep")
@@ -197,7 +194,6 @@ def test_each_point_of_a_plan_is_read_and_estimated():
     assert sum(one.runs for one in found.values()) == len(results)
 
 
-@pytest.mark.lengthy
 def test_the_summary_of_a_plan_has_no_formulas(tmp_path):
     (tmp_path / "plan.toml").write_text(
         'replications = 1\nmetrics = ["end"]\nscenario = { values = 1 }\n'
@@ -217,7 +213,6 @@ def test_the_regression_test_of_a_hunt_fails_while_its_bug_is_there():
         names["test_agreement_holds_in_agreement_6815261ca4"]()
 
 
-@pytest.mark.lengthy
 def test_every_old_name_is_found_with_a_warning():
     for module in HOMES:
         for name in names_in(module):
@@ -251,7 +246,6 @@ def test_the_effects_that_a_role_returns_are_what_its_node_does():
         assert simulate(scenario.replace(protocol="volatile"), seed=7).verdict == "violated"
 
 
-@pytest.mark.lengthy
 @settings(max_examples=15, derandomize=True, deadline=None, database=None)
 @given(st.data())
 def test_old_strategies_draw_runs_that_paxos_survives(data):
@@ -265,7 +259,6 @@ def test_old_strategies_draw_runs_that_paxos_survives(data):
     assert data.draw(testing.scenarios(acceptors_max=2)).acceptors <= 2
 
 
-@pytest.mark.lengthy
 @pytest.mark.usefixtures("copy")
 def test_the_programs_of_the_readme_run():
     each = "import glob, runpy\nfor one in glob.glob('programs/*.py'):"
@@ -279,7 +272,6 @@ def test_the_programs_of_the_readme_run():
         assert text in done.stdout
 
 
-@pytest.mark.lengthy
 def test_the_fixture_and_the_options_of_pytest_work(copy):
     (copy / "test_mine.py").write_text(
         "from hypothesis import settings\nfrom paxos_des import Scenario\n"
@@ -295,7 +287,6 @@ def test_the_fixture_and_the_options_of_pytest_work(copy):
     assert "stable-history is again violated" in done.stdout
 
 
-@pytest.mark.lengthy
 def test_todays_commands_import_nothing_of_it():
     done = python(
         "-c",

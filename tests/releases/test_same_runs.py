@@ -21,7 +21,8 @@ RULES = {
     "66b47dc7": {"crash_rules": "v1", "program_rules": "v1"},
 }
 """The keys for the rules of a release that were corrected later."""
-OLD_PROGRESS = {"progress_rules": "v1"}  # of all releases up to 8d1b551b
+OLD_PROGRESS = {"progress_rules": "v1"}
+WITH_OLD_PROGRESS = COMPARED[: COMPARED.index("ac199003")]
 OLD, NEW = RULES["9d8db074"], dict.fromkeys(RULES["9d8db074"], "v2")
 
 
@@ -104,13 +105,12 @@ def project(release, tmp_path):
 
 def require_runnable(release, kind):
     if release in RULES and kind is program and sys.version_info >= (3, 14):
-        pytest.skip(reason="this release hosts no library on this Python: run `make compare`")
+        pytest.skip(reason="this release hosts no library on this Python: run `make oldest`")
 
 
 FAILURES = sized(ci={raft: 2, paxos: 3, program: 1}, full={raft: 6, paxos: 10, program: 4})
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize(("release", "kind"), [*product(COMPARED, FAILURES), ("9d8db074", program)])
 def test_each_form_of_a_failure_repeats_its_violation_and_digest(project, release, kind):
     require_runnable(release, kind)
@@ -176,7 +176,9 @@ class FailsLate(Leader):
 
 def test_runs_with_a_corrected_stall_repeat_their_failures_and_seeds(tmp_path):
     (tmp_path / "mine.py").write_text(LATE_LEADER, encoding="utf-8")
-    cases = [{"file": str(path), "keys": {}, "seed": SEED} for path in STALLS]
+    for path in STALLS:
+        shutil.copy(path, tmp_path)
+    cases = [{"file": path.name, "keys": {}, "seed": SEED} for path in STALLS]
     own = {"protocol": "mine.py:FailsLate", "stop_when": "horizon", "requests": 25}
     failing = [
         one | {"keys": own}
@@ -201,18 +203,29 @@ def preset(random):
     return {"preset": random.choice(sorted(names)), "keys": {}}
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize(("kind", "count"), [(preset, 40), (raft, 40), (paxos, 80), (program, 20)])
 @pytest.mark.parametrize("release", COMPARED)
 def test_a_scenario_and_a_seed_give_the_run_of_a_release(project, release, kind, count):
     require_runnable(release, kind)
     cases = drawn(kind, sized(ci=count // 2, full=count))
-    rules = RULES.get(release, {}) | OLD_PROGRESS
+    rules = RULES.get(release, {}) | (OLD_PROGRESS if release in WITH_OLD_PROGRESS else {})
     with_rules = [one | {"keys": one["keys"] | rules} for one in cases]
 
     old = call_in(release, SCRIPT, "run_seeds", cases, cwd=project)
 
-    assert call_in(None, SCRIPT, "run_seeds", with_rules, cwd=project) == old
+    assert todays_runs(with_rules, project) == old
+
+
+TODAYS_RUNS = {}
+
+
+def todays_runs(cases, project):
+    """Several releases have the same cases, so run them once. Only Raft has changed its files."""
+    files = sorted((*project.glob("*.py"), *project.glob("*.toml"))) if "file" in cases[0] else []
+    key = repr(cases), *map(Path.read_bytes, files)
+    if key not in TODAYS_RUNS:
+        TODAYS_RUNS[key] = call_in(None, SCRIPT, "run_seeds", cases, cwd=project)
+    return TODAYS_RUNS[key]
 
 
 @pytest.mark.parametrize("release", ["f271d9bb", "72a71c61"])

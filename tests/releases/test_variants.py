@@ -148,10 +148,10 @@ def project(tmp_path, monkeypatch):
     ("name", "rules"),
     [
         ("LowersPromise", "v2"),
-        pytest.param("LosesVotes", "v1", marks=pytest.mark.lengthy),
-        pytest.param("RaisesPromise", "v1", marks=pytest.mark.lengthy),
-        pytest.param("Outbox", "v1", marks=pytest.mark.lengthy),
-        pytest.param("ReadsInInit", "v1", marks=pytest.mark.lengthy),
+        ("LosesVotes", "v1"),
+        ("RaisesPromise", "v1"),
+        ("Outbox", "v1"),
+        ("ReadsInInit", "v1"),
     ],
 )
 def test_a_failure_repeats_its_violation_even_if_the_rule_was_wrong(name, rules):
@@ -163,7 +163,6 @@ def test_a_failure_repeats_its_violation_even_if_the_rule_was_wrong(name, rules)
         assert (run.digest, run.first_violation.message) == (one.digest, one.message)
 
 
-@pytest.mark.lengthy
 @pytest.mark.usefixtures("project")
 def test_a_false_accusation_names_todays_rules():
     code, printed, _ = in_process("replay", "RaisesPromise.json", "--json")
@@ -172,7 +171,6 @@ def test_a_false_accusation_names_todays_rules():
     assert "--set role_rules=v2" in json.loads(printed)["reason"]
 
 
-@pytest.mark.lengthy
 @pytest.mark.usefixtures("project", "few_similar_runs")
 def test_the_fix_of_an_old_failure_is_judged_by_todays_rules():
     fix = "variants.py:RaisesPromise"

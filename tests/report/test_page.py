@@ -77,7 +77,6 @@ def test_a_vote_that_a_crash_destroyed_is_marked() -> None:
 
 
 @pytest.mark.parametrize("name", sorted({*Scenario.names()} - {"own"}))
-@pytest.mark.lengthy
 def test_nothing_is_said_to_be_wrong_in_a_run_of_the_correct_protocol(name: str) -> None:
     scenario = Scenario.named(name)
     story = tell(simulate(scenario.replace(requests=min(scenario.requests, 30)), seed=1))
@@ -88,7 +87,6 @@ def test_nothing_is_said_to_be_wrong_in_a_run_of_the_correct_protocol(name: str)
 
 
 @pytest.mark.parametrize("mutant", ["accept-below-promise", "nack-as-promise", "volatile-promise"])
-@pytest.mark.lengthy
 def test_without_any_one_of_its_faults_a_failure_does_not_happen(mutant: str) -> None:
     failure = failure_of(mutant)
     failing, *others = data_of(page_of(failure.replay()))["runs"]
@@ -99,7 +97,6 @@ def test_without_any_one_of_its_faults_a_failure_does_not_happen(mutant: str) ->
     assert {step[4] for step in failing["steps"]} >= set(range(1, len(others) + 1))
 
 
-@pytest.mark.lengthy
 def test_a_page_is_the_same_in_every_process() -> None:
     pages = {
         subprocess.run(
@@ -134,14 +131,12 @@ def test_a_trace_of_other_code_has_no_page(tmp_path: Path) -> None:
     assert "the code has changed" in error
 
 
-@pytest.mark.lengthy
 def test_a_notebook_shows_a_short_run_in_a_frame_and_describes_a_long_one() -> None:
     assert simulate(Scenario.named("duel"), seed=0)._repr_html_().startswith("<iframe ")
     long = simulate(Scenario.named("2009"), seed=0)
     assert "run.timeline(" in long._repr_html_()
 
 
-@pytest.mark.lengthy
 def test_any_attribute_of_a_node_can_be_shown() -> None:
     run = simulate(Scenario(protocol=Odd, nodes=1))
     ((_, state),) = tell(run).states["node-0", None][-1:]
@@ -193,7 +188,6 @@ def test_the_state_of_a_node_includes_what_is_wrong_with_it() -> None:
     ]
 
 
-@pytest.mark.lengthy
 def test_a_page_says_if_its_command_repeats_the_run_before_shrinking():
     run = simulate(Scenario.named("duel"))
 

@@ -97,7 +97,6 @@ def draw(name: str) -> tuple[tuple[Entry, ...], Picture]:
     )
 
 
-@pytest.mark.lengthy
 @in_every_run
 def test_arrows_lead_from_where_messages_were_sent_to_where_they_were_handled(name: str) -> None:
     events, picture = draw(name)

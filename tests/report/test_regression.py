@@ -39,7 +39,6 @@ def test_it_passes_when_the_check_is_no_longer_violated(tmp_path: Path) -> None:
     run_test(FIXED, tmp_path / "wéird 'name\".json")
 
 
-@pytest.mark.lengthy
 def test_it_passes_if_only_the_bug_sent_messages_that_the_schedule_names(tmp_path: Path) -> None:
     fixed = replace(duel_failure(), scenario=DUEL.replace(protocol="multi-paxos"))
     assert len(fixed.replay().unused_overrides) == 16

@@ -26,7 +26,6 @@ def test_the_words_for_scenarios(snapshot):
     assert list(map(describe_scenario, scenarios)) == snapshot
 
 
-@pytest.mark.lengthy
 def test_a_printed_result_is_short_and_has_its_verdict(snapshot):
     found = fuzz(MUTANTS["duplicate-leader-id"].scenario, range(9), max_failures=1)
     (bug,) = found.bugs

@@ -36,7 +36,6 @@ def export(run: Run, folder: Path) -> tuple[int, str, str]:
 
 
 @pytest.mark.parametrize("name", sorted({*Scenario.names()} - {*UNSUPPORTED}))
-@pytest.mark.lengthy
 def test_runs_of_the_correct_protocol_are_accepted(name: str, tmp_path: Path) -> None:
     scenario = Scenario.named(name)
     short = scenario.replace(requests=min(scenario.requests, 10))

@@ -38,7 +38,6 @@ def test_a_page_marks_unused_overrides_and_can_end_without_commands() -> None:
     assert page.endswith("  1  unused: lose the Nack from leader-0 to acceptor-0\n")
 
 
-@pytest.mark.lengthy
 def test_explanation_and_schedule_each_fit_on_a_screen_apart_from_further_faults() -> None:
     drop = ChoiceKey(
         "drop", ("leader-0", "acceptor-0"), '{"type":"\\u001b[2J' + "x" * 9_000 + '"}', 1

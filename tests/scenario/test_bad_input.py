@@ -9,10 +9,10 @@ import pytest
 from fault_tables import fault_table
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from scenario_keys import FIELDS
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
-from tests.scenario_keys import FIELDS
 
 pytestmark = pytest.mark.usefixtures("paused_collector")
 
@@ -323,7 +323,6 @@ strange = st.recursive(
         max_size=3,
     )
 )
-@pytest.mark.slow
 def test_whatever_is_given_makes_a_scenario_or_one_sentence(keys: dict[str, object]) -> None:
     try:
         scenario = Scenario(**keys)

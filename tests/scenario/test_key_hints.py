@@ -3,11 +3,11 @@
 import re
 
 import pytest
+from scenario_keys import FIELDS
 
 from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.scenario.key_hints import _OTHER_NAMES, misspelled
 from paxos_des.scenario.keys import parse_setting
-from tests.scenario_keys import FIELDS
 
 KEYS = [name.removesuffix("_us") for name in FIELDS]
 MEANT = {
@@ -64,7 +64,6 @@ def test_a_name_that_shares_only_a_generic_word_gets_no_suggestion():
     assert [name for name in UNRELATED.split() if suggested(name)] == []
 
 
-@pytest.mark.lengthy
 def test_one_typo_in_any_key_is_corrected():
     for key in KEYS:
         at = len(key) // 2

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
+from scenario_keys import FIELDS
 
 from paxos_des import InputError
 from paxos_des.paxos.quorum import Flexible, Grid, Majority
@@ -20,7 +21,6 @@ from paxos_des.sim.delays import (
     Quantiles,
     Uniform,
 )
-from tests.scenario_keys import FIELDS
 
 FULL = Scenario(
     name="everything",

@@ -1,5 +1,6 @@
 """Find, fix, green: a shrunk failure needs its bug, and passes with the correct twin."""
 
+import re
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -20,7 +21,6 @@ from paxos_des.search.shrinking.scenario_passes import other_numbers
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs, strategies
 
-QUICK_STORED = ("learns-from-one-vote", "recovered-value-not-proposed")
 FIRST_SEEDS = {
     "deletes-old-votes-on-restart": 1000,
     "leased-read-of-old-state": 2000,
@@ -40,40 +40,60 @@ RESTARTS = OWN.replace(
 )
 
 
-def marked(names, quick, others):
-    return [pytest.param(name, marks=() if name in quick else others) for name in names]
-
-
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize("name", marked(MUTANTS, QUICK_STORED, pytest.mark.slow))
-def test_a_stored_failure_passes_with_its_twin(name):
-    assert_needs_its_bug(Failure.load(saved_schedule(name)), mutant(name).twin)
+@pytest.mark.parametrize("name", MUTANTS)
+def test_a_stored_failure_is_explained_and_passes_with_its_twin(name):
+    failure = Failure.load(saved_schedule(name))
+    run = failure.replay("trace")
+
+    told = assert_needs_its_bug(failure, mutant(name).twin)
+
+    shown = {(one["node"], one["time_us"]) for one in told.to_json()["why"]}
+    sent = {one["time_us"] for one in run.trace if one["event"] == "send"}
+    delays = (one for one in told.to_json()["faults"] if re.search("from .* take ", one["text"]))
+    assert set(steps_that_get_delayed_messages(run)) <= shown
+    assert {one["time_us"] for one in delays} <= sent
+    assert not re.search(r"step=\d|It drops", told.with_next_step())
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
+def test_the_stored_failures_have_delayed_messages_to_compare():
+    stored = (Failure.load(saved_schedule(name)).replay("trace") for name in MUTANTS)
+
+    assert sum(len(set(steps_that_get_delayed_messages(run))) for run in stored) > 10
+
+
+def steps_that_get_delayed_messages(run):
+    """Return the node and the time of each delivery that an override has delayed, by the trace."""
+    delays = {(one.key.place, one.answer) for one in run.overrides if one.key.kind == "delay"}
+    deliveries = {(one["node"], one["time_us"]) for one in run.trace if one["event"] == "deliver"}
+    for sent in (one for one in run.trace if one["event"] == "send"):
+        for target, delay_us in zip(sent["to"], sent["delays_us"], strict=False):
+            arrival = target, sent["time_us"] + (delay_us if type(delay_us) is int else 0)
+            is_in_time = arrival[1] < run.first_violation.time_us
+            if (
+                ((sent["node"], target), delay_us) in delays
+                and arrival in deliveries
+                and is_in_time
+            ):
+                yield arrival
+
+
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize("name", marked(MUTANTS, ("float-majority",), pytest.mark.slow))
+@pytest.mark.parametrize("name", MUTANTS)
 def test_a_mutant_is_found_and_passes_after_its_fix(name):
     bug, first_seed = mutant(name), sized(ci=FIRST_SEEDS.get(name, 0), full=0)
 
     assert_needs_its_bug(find(bug, first_seed), bug.twin)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize("name", marked(MISTAKES, ("FastRegister",), pytest.mark.slow))
+@pytest.mark.parametrize("name", MISTAKES)
 def test_a_mistake_is_found_and_passes_after_its_fix(name):
     bug, first_seed = mistake(name), sized(ci=FIRST_SEEDS.get(name, 0), full=0)
 
     assert_needs_its_bug(find(bug, first_seed), bug.twin)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("first_seed", sized(ci=[0], full=[0, 1_000_000, 2_000_000]))
 @pytest.mark.parametrize("kind", STALLS)
@@ -95,7 +115,6 @@ def faults_of(failure):
     return [fault for fault in map(fault_of, failure.schedule) if fault is not None]
 
 
-@pytest.mark.slow
 def test_a_stall_keeps_its_crashes_and_their_ends_and_its_random_timers(tmp_path):
     scenario = RESTARTS
     shrink(first_failure(scenario)).failure.save(tmp_path / "stall.json")
@@ -115,7 +134,6 @@ def test_the_drift_of_clocks_stays_within_what_leases_assume():
     assert list(other_numbers(scenario, "max_clock_drift")) == []
 
 
-@pytest.mark.lengthy
 def test_a_variant_of_paxos_keeps_its_heartbeats():
     bug = stall(stalls.MuteSuccessor)
     small = shrink(first_failure(bug.scenario)).failure
@@ -143,7 +161,6 @@ class PairsUntilCrash(Pairs):
         self.on_request = lambda _: None
 
 
-@pytest.mark.slow
 def test_a_stall_keeps_the_requests_that_progress_needs():
     scenario = Scenario(
         protocol=PairsUntilCrash, nodes=1, requests=4, request_timeout="300ms",
@@ -184,7 +201,6 @@ class GossipsOnce(Gossip):
         self.send(self.peers, News(self.latest))
 
 
-@pytest.mark.lengthy
 def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
     scenario = OWN.replace(
         protocol=GossipsOnce, requests=0, drop=0, stop_when="horizon", horizon="3s",
@@ -196,8 +212,6 @@ def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
     assert_needs_its_bug(small, Gossip)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_hypothesis_shows_a_stall_that_passes_after_the_fix(monkeypatch):
     # In CI, Hypothesis does not shrink first. The example that it shows is still shrunk by us.
     monkeypatch.setattr(strategies, "SHRINK_SECONDS", sized(ci=0, full=strategies.SHRINK_SECONDS))
@@ -221,7 +235,6 @@ def test_hypothesis_shows_a_stall_that_passes_after_the_fix(monkeypatch):
     assert simulate(twin, schedule=run.overrides).verdict == "ok"
 
 
-@pytest.mark.slow
 def test_a_stall_that_an_earlier_version_has_shrunk_is_judged_by_the_run_that_was_found():
     scenario = RESTARTS
     run = simulate(scenario, seed=first_failure(scenario).found["seed"], checks=("liveness",))

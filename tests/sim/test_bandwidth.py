@@ -147,7 +147,6 @@ def test_a_wrong_size_is_refused_only_if_it_is_needed(size):
     assert arrivals_ms(run_of([0, size], bandwidth="unlimited")) == [5]
 
 
-@pytest.mark.lengthy
 def test_a_hosted_library_sends_its_real_bytes():
     class Sending(Program):
         packages = ()
@@ -210,8 +209,6 @@ BUGS = [
 ]
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("bug", BUGS, ids=["overtaken", "restarted", "elections"])
 def test_fuzz_finds_a_bug_that_needs_the_bandwidth(bug, tmp_path):

@@ -1,6 +1,5 @@
 """Any sequence of appends, rewrites, waits and crashes does to a disk what it does to a list."""
 
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from sim.disks import Desk, notes, of_crash
@@ -42,7 +41,6 @@ class Expected:
 
 @settings(max_examples=200)
 @given(steps=steps, delay_us=st.sampled_from([0, 1, FSYNC_US]))
-@pytest.mark.lengthy
 def test_a_disk_is_a_list_of_which_a_crash_takes_the_end_that_nobody_was_told_of(
     steps: list[tuple[str, int]], delay_us: int
 ) -> None:

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 
 import msgspec
-import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from world import A_TO_B, Post, faulty_links
@@ -148,7 +147,6 @@ def test_after_any_fault_a_link_goes_on_as_if_there_had_been_none() -> None:
 actions = st.lists(st.one_of(st.sampled_from(tuple(FAULTS)), st.integers(1, 30)), max_size=25)
 
 
-@pytest.mark.lengthy
 @settings(max_examples=80)
 @given(actions=actions, drop=st.sampled_from([0, 0.2]))
 def test_any_faults_are_the_same_in_blocks_and_one_by_one(

@@ -43,7 +43,6 @@ def test_without_loss_each_message_arrives_once_and_in_the_range_of_its_delay() 
     assert max(post.delays_us()) <= 1_000
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("drop", "duplicate"), [(0, 0), (0.2, 0), (0, 0.2), (0.2, 0.3), (1, 1)])
 def test_deciding_one_by_one_delivers_what_the_blocks_deliver(
     drop: float, duplicate: float

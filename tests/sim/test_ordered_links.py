@@ -116,8 +116,6 @@ def test_a_crash_loses_only_what_the_node_would_have_to_resend():
     assert received(crash, schedule=losing(1)) == [(15, 0), (36, "reset")]
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_a_protocol_that_relies_on_order_needs_ordered_links():
     ordered = stormy(Counting, ["partition"])
     assert simulate(ordered.replace(transport="datagram"), seed=0).verdict == "violated"
@@ -125,8 +123,6 @@ def test_a_protocol_that_relies_on_order_needs_ordered_links():
         assert [number for _, number in received(ordered, seed=seed)] == list(range(30))
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("cost", ["0us", "exponential 500us"])
 def test_no_fault_leaves_a_gap_without_a_reset_and_runs_replay(cost):
     kinds = [

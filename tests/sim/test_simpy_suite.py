@@ -26,7 +26,7 @@ FEWEST_PASSES = 135
 """A suite that was not collected would have no failures either."""
 
 
-@pytest.mark.slow
+@pytest.mark.extras
 def test_simpys_tests_pass_except_those_of_intended_differences(tmp_path: Path) -> None:
     report = tmp_path / "report.xml"
 
@@ -41,7 +41,7 @@ def test_simpys_tests_pass_except_those_of_intended_differences(tmp_path: Path) 
 
 def _run_suite(suite: Path, report: Path) -> str:
     """Run SimPy's tests in a process of their own; skipped ones count as failed."""
-    paths = os.pathsep.join((str(ROOT), str(ROOT / "tests")))
+    paths = os.pathsep.join((str(ROOT), str(ROOT / "tests" / "common")))
     # test_benchmark.py needs one more package, and its counts are stale on SimPy itself.
     finished = _python(
         *("-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no:xdist"),

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from paxos_des.sim.clock import NodeClock, Timers
 from paxos_des.sim.environment import DeterministicEnvironment
+from paxos_des.sim.scheduler import ScheduledEnvironment
 
 
 class PlainTimers:
@@ -115,3 +116,13 @@ def test_a_time_that_cannot_be_simulated_is_refused(after_us: Any, error: type[E
 
     env.run()
     assert fired == []
+
+
+def test_a_scheduler_cannot_choose_a_timer_that_was_cancelled_or_replaced():
+    env = ScheduledEnvironment(None, step_us=1, steps_max=9, allowed=None)
+    timers = plain_timers(env, print)
+    for name in ("cancelled", "replaced", "replaced"):
+        timers.set(name, 5)
+    timers.cancel("cancelled")
+
+    assert [event.content for event in env.enabled] == ["replaced"]

@@ -116,7 +116,7 @@ def row_of(keys, **settings):
         TAKEOVER | {"heartbeat_timeout": "200ms"},
     ],
 )
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
     row = row_of(keys)
 
@@ -139,7 +139,7 @@ def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
         {"faults": [{"at": "500ms", "crash": "primary"}], "heartbeats": "off"},
     ],
 )
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_none_is_if_the_cluster_could_not_have_answered(keys):
     row = row_of(keys)
 
@@ -153,7 +153,6 @@ def test_none_is_if_the_cluster_could_not_have_answered(keys):
         {"protocol": NeedsAll, "failed_nodes": 1, "params.shards": True},
     ],
 )
-@pytest.mark.lengthy
 def test_only_those_are_that_another_node_would_have_answered(keys):
     row, short = row_of(keys), row_of(keys | {"request_timeout": "50ms"})
 
@@ -161,7 +160,6 @@ def test_only_those_are_that_another_node_would_have_answered(keys):
     assert short["availability"] < 0.9
 
 
-@pytest.mark.lengthy
 def test_only_requests_count_whose_deadline_is_after_the_takeover():
     row = row_of(TAKEOVER | {"heartbeat_timeout": "1500ms"})
 
@@ -179,7 +177,6 @@ def test_only_requests_count_whose_deadline_is_after_the_takeover():
         ({"protocol": NeedsAll, "failed_nodes": 1, "failed_at": "1s"}, (0, 0)),  # a majority is up
     ],
 )
-@pytest.mark.lengthy
 def test_a_cluster_that_answers_has_its_quorum(keys, expected):
     row = row_of(keys)
 
@@ -223,7 +220,6 @@ OPEN = {"arrivals": "open", "max_in_flight": "all", "think_min": "0us", "think_m
         (RECOVERY, {"faults": [], "delay": "700ms"}, False),  # the network is slow
     ],
 )
-@pytest.mark.lengthy
 def test_a_sweep_warns_if_the_timeout_hides_when_the_cluster_works_again(vary, keys, is_hidden):
     with warnings.catch_warnings(record=True, action="always") as caught:
         sweep(vary, CLOSED.replace(**keys), replications=1, deadline="100ms")
@@ -231,7 +227,6 @@ def test_a_sweep_warns_if_the_timeout_hides_when_the_cluster_works_again(vary, k
     assert sum("ask again sooner" in str(one.message) for one in caught) == is_hidden
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "keys", "runs"),
     [
@@ -248,7 +243,6 @@ def test_long_waits_with_other_reasons_get_no_warning(name, keys, runs):
     assert table["no_answer_us"].max() > plan["scenario"].request_timeout_us
 
 
-@pytest.mark.slow
 def test_a_hidden_takeover_is_reported_also_when_the_sweep_is_repeated(tmp_path):
     command = (
         "sweep --vary heartbeat_timeout=200ms,1s --set heartbeat_interval=50ms --set horizon=8s "

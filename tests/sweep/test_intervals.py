@@ -54,9 +54,7 @@ CASES = [
 ]
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize(("draw", "statistic", "truth"), CASES)
-@pytest.mark.lengthy
 def test_an_interval_contains_the_truth_95_times_in_100(
     draw: Callable[[Generator, int], list[object]],
     statistic: str,
@@ -213,7 +211,6 @@ def test_the_interval_of_all_or_nothing_covers_any_probability(runs):
         assert binom.pmf(found["point"], runs, truth)[is_covered].sum() >= 0.95
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("runs", [3, 10, 50])
 @pytest.mark.parametrize("dead", [0, 0.02, 0.3])
 def test_availability_is_covered_if_a_few_runs_are_dead(runs, dead):
@@ -304,7 +301,6 @@ def test_late_requests_count_as_answered_in_a_table_that_does_not_say():
     assert summarize(table, "latency_us", "deadline_us")["high"][0] < 10
 
 
-@pytest.mark.lengthy
 def test_only_combinations_that_both_sides_have_are_compared():
     with pytest.warns(UserWarning, match="left out 1"):
         table = sweep({"acceptors": [1, 3], "failed_acceptors": [0, 2]}, replications=2)

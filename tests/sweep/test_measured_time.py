@@ -65,6 +65,7 @@ def test_a_horizon_that_leaves_no_time_is_refused(at):
         sweep(FAILED, STEADY.replace(failed_at=at, horizon="3s"), replications=1)
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_the_reason_why_failed_at_has_no_effect_holds_for_all_points():
     with pytest.warns(UserWarning, match="failed_at has no effect beyond .*: the run reaches its"):
         sweep(

@@ -79,7 +79,6 @@ def test_all_messages_of_paxos_are_counted() -> None:
 
 
 @pytest.mark.parametrize("name", ["lossy", "crashes", "everything", "reconfigure", "steady"])
-@pytest.mark.lengthy
 def test_the_parts_of_a_latency_add_up_to_it(name: str) -> None:
     for seed in range(3):
         row = measure(Scenario.named(name), seed, deadline_us=1_000)
@@ -89,7 +88,6 @@ def test_the_parts_of_a_latency_add_up_to_it(name: str) -> None:
         assert min(map(min, parts)) >= 0
 
 
-@pytest.mark.lengthy
 def test_the_cause_of_a_long_latency_is_its_longest_part() -> None:
     for fault, keys, part, least_us in (
         # Clients are sent to the leader that has crashed, until the other one knows.
@@ -276,8 +274,6 @@ def test_measuring_does_not_change_a_run() -> None:
     assert run.digest == simulate(scenario, seed=5).digest
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_every_mutant_can_be_measured() -> None:
     for mutant in MUTANTS.values():
         for seed in range(sized(ci=1, full=5)):

@@ -52,7 +52,7 @@ def down(at, node="node-0", **rest):
           "request_timeout": "30ms"}, "0us", 4 * 30 + 2, False),
     ],
 )  # fmt: skip
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_only_time_counts_in_which_a_client_waits(keys, warm_up, expected_ms, is_open):
     row = sweep({}, EVERY_100_MS.replace(**keys), replications=1, warm_up=warm_up).iloc[0]
 
@@ -70,7 +70,6 @@ def test_a_run_that_never_recovers_gives_a_lower_bound():
         assert compare(table, "no_answer_us", "failed_nodes", 0)["high"][0] == float("inf")
 
 
-@pytest.mark.slow
 def test_the_figure_has_a_panel_unless_the_table_is_older():
     scenario = EVERY_100_MS.replace(failed_at="1s")
     table = sweep({"failed_nodes": [0, 1]}, scenario, replications=1)

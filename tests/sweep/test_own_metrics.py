@@ -33,7 +33,6 @@ def answers(factor=1, time_us=550_000, **more):
     return sweep({"acceptors": [1, 3]}, SHORT, **arguments)
 
 
-@pytest.mark.lengthy
 def test_metrics_measure_the_extended_run():
     table = answers()
 
@@ -42,7 +41,6 @@ def test_metrics_measure_the_extended_run():
     assert_frame_equal(answers(jobs=2), table)
 
 
-@pytest.mark.slow
 def test_workers_get_the_functions_of_each_sweep():
     spawned = ProcessPoolExecutor(1, mp_context=get_context("spawn"))
     for workers in (spawned, dask_executor("local", 1, print)):

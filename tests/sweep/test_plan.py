@@ -208,3 +208,11 @@ def test_a_plan_finds_its_scenario_in_its_own_folder(name, tmp_path, monkeypatch
     (tmp_path / "study/plan.toml").write_text(f'scenario = "{name}"\nvary.drop = [0, 0.1]')
 
     assert read_plan("study/plan.toml")["scenario"].clients == 3
+
+
+def test_an_iterator_may_have_exactly_the_maximum_number_of_values(monkeypatch):
+    monkeypatch.setattr("paxos_des.sweep.plan.POINTS_MAX", 2)
+
+    assert len(cells(acceptors=iter((3, 5)))) == 2
+    with pytest.raises(ScenarioError, match="at most 2 values"):
+        cells(acceptors=iter((3, 5, 7)))

@@ -49,7 +49,6 @@ def test_what_is_beyond_the_deadline_is_marked_and_not_drawn_as_a_number(
     assert axes.get_title("right") == "△ above the frame: over 10 ms"
 
 
-@pytest.mark.lengthy
 def test_the_title_has_the_time_of_the_earliest_fault() -> None:
     faults = [{"at": "900ms", "fail": "acceptor-0"}, {"at": "80ms", "fail": "acceptor-1"}]
 
@@ -81,7 +80,6 @@ def test_texts_stand_on_the_axis_in_their_order(table: pd.DataFrame) -> None:
     assert [label.get_text() for label in axes.get_xticklabels()] == ["none", "few", "many"]
 
 
-@pytest.mark.slow
 def test_the_same_table_gives_the_same_files_with_their_origin(
     table: pd.DataFrame, tmp_path: Path
 ) -> None:
@@ -171,6 +169,7 @@ def test_utilisation_is_shown_from_none_to_all():
     assert (axes.get_yscale(), axes.get_ylim()) == ("linear", (-0.07, 1.07))
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_the_caption_says_how_a_shipped_scenario_was_changed():
     faults = [{"at": "1s", "pause": "primary"}]
     scenario = Scenario.named("steady").replace(acceptors=3, requests=2, faults=faults)
@@ -194,7 +193,6 @@ def test_many_lines_are_spread_over_facets():
     assert second.texts[0].get_text() == "a = 1"
 
 
-@pytest.mark.lengthy
 def test_labels_are_shown_as_typed(tmp_path):
     names = ["$5 (10%) or $9", r"\$x^$", "_low"]
     table = pd.DataFrame({"$a%$": names, "$b%$": names, "chosen": 1})
@@ -206,7 +204,6 @@ def test_labels_are_shown_as_typed(tmp_path):
         assert all(f" {name}</text>" in file.read_text(encoding="utf-8") for name in names)
 
 
-@pytest.mark.lengthy
 def test_a_legend_that_finds_no_room_stands_beside_the_data(tmp_path):
     table = pd.DataFrame([{"x": x, "line": y, "y": y} for x in (0, 1) for y in range(6)])
     figure, axes = new_figure()
@@ -219,7 +216,6 @@ def test_a_legend_that_finds_no_room_stands_beside_the_data(tmp_path):
     assert axes.bbox.x1 <= box.x0 < box.x1 <= figure.bbox.x1
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("more", [{}, {"acceptors": [3, 5, 7], "leaders": [1, 2, 3]}])
 def test_the_figure_of_the_command_fits_a_slide_and_says_what_was_measured(more):
     scenario = Scenario.named("steady").replace(failed_at="1s", arrivals="poisson", arrival_rate=5)

@@ -192,9 +192,7 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
         assert (sum(row[part] for part in PARTS) == row["latency_us"]).all()
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize("strategy", [scenarios, loaded], ids=["any", "loaded"])
-@pytest.mark.lengthy
 def test_a_row_agrees_with_the_trace(strategy):
     percents = st.sampled_from([0, 1, 10, 30])
     seeded = settings(
@@ -204,9 +202,9 @@ def test_a_row_agrees_with_the_trace(strategy):
     seeded(given(strategy(), st.integers(0, 999), percents, percents)(compare_with_trace))()
 
 
-@pytest.mark.lengthy
-@pytest.mark.parametrize("protocol", [Echo, pytest.param("multi-paxos", marks=pytest.mark.slow)])
-@pytest.mark.parametrize("warm_up", [pytest.param("0ms", marks=pytest.mark.slow), "1500ms"])
+@pytest.mark.parametrize("protocol", [Echo, "multi-paxos"])
+@pytest.mark.parametrize("warm_up", ["0ms", "1500ms"])
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_warm_up_does_not_change_a_steady_state(protocol, warm_up):
     """A request is answered in time if neither it nor its answer is lost."""
     scenario = Scenario.named("steady").replace(protocol=protocol)

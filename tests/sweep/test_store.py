@@ -5,7 +5,6 @@ import shutil
 from pathlib import Path
 
 import pandas as pd
-import pytest
 from PIL import Image
 from shell import in_process
 
@@ -44,7 +43,6 @@ def test_the_numbers_of_a_release_are_kept_but_not_used_again(tmp_path):
     assert pd.read_parquet(out / "table.parquet")["throughput"].notna().all()
 
 
-@pytest.mark.lengthy
 def test_a_run_can_be_repeated_from_the_metadata_of_a_table_or_figure(tmp_path):
     vary = {"net": {"slow": {"delay": "exponential 9ms"}}}
     sweep(vary, SMALL, replications=1, seed=7, out=tmp_path)

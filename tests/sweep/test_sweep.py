@@ -34,6 +34,7 @@ sweep(vary, scenario, replications=int(sys.argv[3]), out=sys.argv[1], jobs=2)
 """
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_table_has_a_row_for_each_run() -> None:
     table = sweep(VARY, SMALL, replications=3, seed=7)
 
@@ -46,7 +47,7 @@ def test_a_table_has_a_row_for_each_run() -> None:
         assert list(row["latency_us"]) == list(run.stats.reply_us)
 
 
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_processes_and_executors_make_the_same_table(tmp_path: Path) -> None:
     whole = sweep(VARY, SMALL, replications=30)
     with ThreadPoolExecutor(2) as threads:
@@ -59,7 +60,7 @@ def test_processes_and_executors_make_the_same_table(tmp_path: Path) -> None:
             assert_frame_equal(found, whole)
 
 
-@pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_finished_points_are_not_run_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Not even by a sweep with other values, and not those whose file is damaged."""
     seeds: list[tuple[object, int]] = []
@@ -86,8 +87,7 @@ def test_finished_points_are_not_run_again(tmp_path: Path, monkeypatch: pytest.M
     assert len(seeds) == 20
 
 
-@pytest.mark.slow
-@pytest.mark.deep
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_killed_sweep_continues_with_the_same_rows(tmp_path: Path) -> None:
     """Kill it several times, a little later each time."""
     points, replications, kills = sized(ci=(8, 50, 3), full=(100, 100, 10))
@@ -107,6 +107,7 @@ def test_a_killed_sweep_continues_with_the_same_rows(tmp_path: Path) -> None:
     assert_frame_equal(pd.read_parquet(tmp_path / "out" / TABLE), whole)
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_dead_worker_ends_the_sweep_in_one_sentence(tmp_path: Path) -> None:
     with ProcessPoolExecutor(1) as pool:
         pool.submit(os.getpid).result()
@@ -118,7 +119,6 @@ def test_a_dead_worker_ends_the_sweep_in_one_sentence(tmp_path: Path) -> None:
     assert len(sweep(VARY, SMALL, replications=2, out=tmp_path)) == 6
 
 
-@pytest.mark.lengthy
 def test_a_violated_run_is_saved_as_a_failure_and_not_measured(tmp_path: Path) -> None:
     scenario = Scenario.named("duel").replace(protocol="accept-below-promise")
 
@@ -134,6 +134,7 @@ def test_a_violated_run_is_saved_as_a_failure_and_not_measured(tmp_path: Path) -
         assert failure.replay().verdict == "violated"
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_progress_is_reported_after_each_task() -> None:
     told: list[tuple[int, int, int]] = []
 

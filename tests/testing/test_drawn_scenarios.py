@@ -92,7 +92,6 @@ def test_clients_ask_different_nodes_of_a_small_cluster_if_there_are_faults(fixe
     assert {len(one.roles.servers) for one in found if one.first_contact == "own"} == sizes
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("number", range(4))
 def test_a_duel_shrinks_to_a_quiet_cluster(number):
     small = find(scenarios(), lambda one: one.leaders == 3, random=Random(number))  # noqa: S311
@@ -129,8 +128,8 @@ FIXED = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("fixed", FIXED, ids=",".join)
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_fixed_keys_are_kept_and_the_other_ones_fit_them(fixed):
     found = examples(scenarios(**fixed), 8)
     done = [simulate(one, seed=0) for one in found]
@@ -154,7 +153,6 @@ def test_keys_that_no_scenario_can_have_are_refused(fixed, message):
         examples(scenarios(**fixed), 1)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("protocol", "key", "values"),
     [
@@ -167,7 +165,6 @@ def test_every_scenario_uses_the_replaced_class(protocol, key, values):
     assert {getattr(one, key) for one in examples(scenarios(protocol=protocol), 10)} <= values
 
 
-@pytest.mark.lengthy
 def test_a_group_has_only_the_sizes_that_its_class_allows():
     found = examples(scenarios(protocol={"odd": Odd, "plain": Silent}), 15)
 
@@ -200,7 +197,6 @@ def is_found(protocol, check=assert_safe, number=0, examples_max=100, **fixed):
 
 
 @pytest.mark.parametrize("protocol", [Volatile, "volatile-vote", "ignores-reported-votes"])
-@pytest.mark.lengthy
 def test_bugs_that_need_a_crash_or_a_takeover_are_found(protocol):
     assert is_found(protocol)
 
@@ -214,14 +210,11 @@ class WithSameLease(Leader):
         super().__init__(*arguments, lease=SameLease)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("number", range(3))
 def test_a_bug_of_a_lease_is_found(number):
     assert is_found("leased-read-of-old-state", number=number)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_a_correct_lease_survives_takeovers():
     drawn = examples(scenarios(protocol=WithSameLease), 20)
 
@@ -229,8 +222,6 @@ def test_a_correct_lease_survives_takeovers():
     assert not is_found(WithSameLease, examples_max=sized(ci=25, full=100))
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize("protocol", ["multi-paxos", RAFT], ids=["paxos", "raft"])
 def test_a_correct_protocol_is_safe(protocol):
@@ -242,8 +233,6 @@ COMMON = ["ignores-accepted-values", "ignores-reported-votes"]
 """The mutants that CI tries. None of them may be missed."""
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_most_mutants_are_found():
     """With `-s`, print those that 100 examples miss."""
     names = sized(ci=COMMON, full=MUTANTS)
@@ -253,8 +242,6 @@ def test_most_mutants_are_found():
     assert len(missed) <= len(names) // 6
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("number", sized(ci=[1], full=[1, 2, 3]))
 def test_the_readme_finds_most_mutants_of_agreement(number):
     """With `-s`, print those that 100 examples miss."""

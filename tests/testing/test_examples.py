@@ -24,7 +24,6 @@ def test_it_depends_only_on_the_scenario_and_the_seed():
     assert [example_of(broken, seed) for seed in (1, 0)] == first[::-1]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "fixed",
     [

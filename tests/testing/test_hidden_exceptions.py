@@ -30,7 +30,6 @@ def check(test):
     inner()
 
 
-@pytest.mark.slow
 def test_an_exception_after_another_violation_fails_the_test():
     with pytest.raises(SafetyViolation) as found:
         check(lambda run: run.leader_histories)

@@ -152,7 +152,6 @@ FAULTS = [
     ],
     ids=["small", "broken", "faults", "seed", "one-node-each", "own-alone", "own"],
 )
-@pytest.mark.lengthy
 def test_an_ordinary_run_repeats_all_events(scenario: Scenario, seed: int | None) -> None:
     class Repeated(ClusterMachine):
         def every_check_holds(self) -> None:

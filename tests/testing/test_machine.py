@@ -60,12 +60,10 @@ class NothingIsEverLearned(ClusterMachine):
         assert not any(self.cluster.leader_histories.values()), "something is learned"
 
 
-@pytest.mark.lengthy
 def test_natural_properties_hold_on_the_right_protocol() -> None:
     run_state_machine_as_test(Natural, settings=QUICK)
 
 
-@pytest.mark.slow
 def test_a_violation_is_reported_like_that_of_a_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -81,7 +79,6 @@ def test_a_violation_is_reported_like_that_of_a_run(
     assert "paxos-des replay" in str(error)
 
 
-@pytest.mark.slow
 def test_a_property_of_ones_own_is_broken_by_a_request_and_time() -> None:
     _, steps = broken_by(NothingIsEverLearned, "something is learned", QUICK)
 
@@ -111,7 +108,6 @@ def test_another_leader_takes_over_from_a_paused_primary():
     assert machine.cluster.to_run().stats.elections > before
 
 
-@pytest.mark.slow
 def test_a_bug_of_a_new_stable_leader_is_found():
     class Deaf(ClusterMachine):
         scenario = ClusterMachine.scenario.replace(

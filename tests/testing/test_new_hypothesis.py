@@ -29,7 +29,7 @@ ConjectureData for_choices choices interesting_origin InterestingOrigin from_exc
 UnsatisfiedAssumption skip_exceptions_to_reraise failure_exceptions_to_catch settings _runner
 interesting_test_cases statistics collector value -phase distinct-failures junkdrawer
 _gc_cumulative_time providers _seen_modules _sys_modules_len observability observability_enabled
-branches _collecting_lines scrutineer
+branches _collecting_lines scrutineer nodes
 """
 
 
@@ -68,7 +68,6 @@ def answers_nothing(run):
     assert run.stats.answered == 0, "it has answered"
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("name", PRIVATE.split())
 def test_verdicts_do_not_need_a_private_name(name, monkeypatch):
     hide(name, monkeypatch)

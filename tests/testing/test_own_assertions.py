@@ -59,8 +59,7 @@ def _folder(tmp_path, monkeypatch):
     monkeypatch.setenv("PAXOS_DES_FAILURES", str(tmp_path))
 
 
-@pytest.mark.parametrize("check", [assert_live, pytest.param(fail, marks=pytest.mark.slow)])
-@pytest.mark.lengthy
+@pytest.mark.parametrize("check", [assert_live, fail])
 def test_the_shown_example_is_saved_with_a_page_and_commands(check, tmp_path):
     notes = notes_of(Mute, check)
 
@@ -71,7 +70,6 @@ def test_the_shown_example_is_saved_with_a_page_and_commands(check, tmp_path):
     assert f"paxos-des replay {file}" in notes
 
 
-@pytest.mark.lengthy
 def test_nothing_is_added_to_a_safety_violation():
     assert "In this run" not in notes_of(Raises, assert_safe)
 
@@ -113,8 +111,6 @@ def is_quick(run):
     return max(run.stats.reply_us, default=0) < 50_000
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("number", range(sized(ci=1, full=10)))
 @pytest.mark.parametrize(
     ("scenario", "holds"),
@@ -142,7 +138,6 @@ def test_the_example_is_small_fails_the_test_and_is_saved(scenario, holds, numbe
         assert _run_of_trace(file, trust=False).digest == run.digest
 
 
-@pytest.mark.lengthy
 def test_a_test_does_not_fail_only_because_shrinking_has_changed_the_scenario():
     scenario = DUEL.replace(protocol=BROKEN, requests=6)
 
@@ -169,7 +164,6 @@ def test_timers_do_not_fire_together_in_the_example():
     assert list(run.reached.values()) == [1, 1, 1]
 
 
-@pytest.mark.lengthy
 def test_the_example_fails_in_the_same_line():
     @FIXED
     @given(runs(DUEL))
@@ -182,7 +176,6 @@ def test_the_example_fails_in_the_same_line():
     assert len(pasted(caught.value).overrides) == 1
 
 
-@pytest.mark.lengthy
 def test_each_run_of_a_test_is_shrunk_and_each_call_is_set_up():
     seen, calls = [], []
 

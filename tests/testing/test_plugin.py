@@ -37,10 +37,9 @@ TESTS = """
 
 @pytest.mark.parametrize(
     ("tests", "how"),
-    [(2, ()), pytest.param(1, ("-k", "seed", "-n", "1"), marks=pytest.mark.slow)],
+    [(2, ()), (1, ("-k", "seed", "-n", "1"))],
     ids=["alone", "xdist"],
 )
-@pytest.mark.lengthy
 def test_a_failure_is_described_and_saved_in_the_folder(
     pytester: pytest.Pytester, tests: int, how: tuple[str, ...]
 ) -> None:
@@ -62,7 +61,6 @@ def test_a_failure_is_described_and_saved_in_the_folder(
     }
 
 
-@pytest.mark.lengthy
 def test_two_folders_may_have_a_regression_test_of_the_same_name(pytester):
     failure = Failure.load(saved_schedule("accept-below-promise"))
     fixed = replace(failure, scenario=failure.scenario.replace(protocol="multi-paxos"))
@@ -72,7 +70,6 @@ def test_two_folders_may_have_a_regression_test_of_the_same_name(pytester):
     pytester.runpytest_subprocess().assert_outcomes(failed=1, passed=1)
 
 
-@pytest.mark.slow
 def test_slow_runs_are_no_failure(pytester: pytest.Pytester) -> None:
     """Hypothesis allows a second to draw ten examples, and 0.2 seconds for a test."""
     pytester.makepyfile("""
@@ -107,7 +104,6 @@ def test_slow_runs_are_no_failure(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess().assert_outcomes(passed=2)
 
 
-@pytest.mark.lengthy
 def test_neither_pytest_nor_hypothesis_parses_the_package(pytester: pytest.Pytester) -> None:
     pytester.makepyfile("""
         from hypothesis import given, settings
@@ -135,7 +131,6 @@ def test_importing_the_plugin_imports_nothing_that_takes_time(pytester: pytest.P
         assert f"'{module}'" not in done.stdout.str()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [("-o", "cache_dir=blocked/c"), ("-p", "no:cacheprovider"), ()])
 def test_an_unrelated_project_is_left_alone(pytester, options):
     (pytester.path / "blocked").touch()

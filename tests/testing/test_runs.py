@@ -37,7 +37,6 @@ TWO = (Phase.generate, Phase.shrink)
 PASTED = {"Scenario": Scenario, "simulate": simulate}
 
 
-@pytest.mark.lengthy
 @FEW
 @given(runs(DUEL))
 def test_every_run_is_repeated_by_its_code(run: Run) -> None:
@@ -67,10 +66,7 @@ def test_almost_every_example_has_a_seed_of_its_own(scenario, monkeypatch) -> No
     assert len(set(found)) >= 98
 
 
-@pytest.mark.parametrize(
-    "check", [assert_safe, pytest.param(assert_histories_agree, marks=pytest.mark.slow)]
-)
-@pytest.mark.lengthy
+@pytest.mark.parametrize("check", [assert_safe, assert_histories_agree])
 def test_a_violation_is_shown_once_as_small_as_shrinking_makes_it(
     check: Callable[[Run], None],
 ) -> None:
@@ -84,7 +80,6 @@ def test_a_violation_is_shown_once_as_small_as_shrinking_makes_it(
         assert describe(override) in str(error)
 
 
-@pytest.mark.slow
 def test_a_property_of_the_user_keeps_few_overrides() -> None:
     def ends_early(run: Run) -> None:
         assert run.stats.simulated_us < 150_000
@@ -94,7 +89,6 @@ def test_a_property_of_the_user_keeps_few_overrides() -> None:
     assert 1 <= len(pasted(error).overrides) <= 12  # of about 60
 
 
-@pytest.mark.lengthy
 def test_a_property_of_the_user_is_not_confused_with_a_violated_check() -> None:
     """In the smallest run with a violation, one leader has learned nothing."""
 
@@ -107,7 +101,6 @@ def test_a_property_of_the_user_is_not_confused_with_a_violated_check() -> None:
         learned(pasted(error))
 
 
-@pytest.mark.slow
 def test_the_smallest_run_is_also_shown_if_runs_are_filtered() -> None:
     strategy = runs(BROKEN).filter(lambda run: run.verdict == "violated")
 
@@ -117,7 +110,6 @@ def test_the_smallest_run_is_also_shown_if_runs_are_filtered() -> None:
     assert error.failure.schedule == pasted(error).overrides  # type: ignore[attr-defined]
 
 
-@pytest.mark.slow
 def test_a_property_of_a_violation_is_not_judged_by_that_of_another_run() -> None:
     def is_late(run: Run) -> None:
         assert run.first_violation is None or run.first_violation.time_us > 60_000
@@ -128,7 +120,6 @@ def test_a_property_of_a_violation_is_not_judged_by_that_of_another_run() -> Non
         is_late(pasted(error))
 
 
-@pytest.mark.lengthy
 def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -> None:
     """pytest writes the run into the message of each failing assertion."""
     shrunk, failed = [], set()
@@ -153,7 +144,6 @@ def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -
     assert len(failed) == 2  # as it was found, and as it is shown: Hypothesis has tried no other
 
 
-@pytest.mark.lengthy
 def test_the_database_repeats_a_failure_which_is_shown_without_idle_keys() -> None:
     verdicts, shown = [], []
     keys = {"transport": "datagram", "batch_size": 1}  # so that the two keys below are idle
@@ -177,14 +167,12 @@ def test_the_database_repeats_a_failure_which_is_shown_without_idle_keys() -> No
     }
 
 
-@pytest.mark.lengthy
 def test_nothing_of_the_simulator_is_in_the_explanation() -> None:
     notes = "\n".join(failure_of(runs(BROKEN), assert_safe, phases=tuple(Phase)).__notes__)
 
     assert "always and only run by failing" not in notes
 
 
-@pytest.mark.lengthy
 def test_a_mutant_that_the_default_run_does_not_show_is_found() -> None:
     mutant = MUTANTS["volatile-vote"]
 
@@ -192,7 +180,6 @@ def test_a_mutant_that_the_default_run_does_not_show_is_found() -> None:
     failure_of(runs(mutant.scenario), assert_safe)
 
 
-@pytest.mark.lengthy
 def test_a_protocol_may_be_registered_after_its_runs_are_asked_for() -> None:
     strategy = runs(DUEL.replace(protocol="later"))
 
@@ -237,8 +224,6 @@ def failure_of(
     return found.value
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_test_runs_find_mutants_as_often_as_random_seeds() -> None:
     """With `-s`, print in how many of 20 test runs of 100 examples each mutant is found."""
     names, count = sized(

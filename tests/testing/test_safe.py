@@ -55,7 +55,6 @@ def test_a_run_that_is_not_live_is_safe() -> None:
     assert_safe(run)
 
 
-@pytest.mark.lengthy
 def test_a_failure_says_its_explanation_and_the_command(folder: Path) -> None:
     text = str(unsafe(simulate(BROKEN, seed=0, checks=("agreement",))))
 
@@ -96,7 +95,6 @@ def test_histories_agree_if_a_leader_has_learned_less() -> None:
     assert_histories_agree(run)
 
 
-@pytest.mark.lengthy
 def test_histories_are_compared_although_another_check_ended_the_run() -> None:
     run = simulate(BROKEN, seed=0)
     assert set(run.verdicts.values()) >= {"violated"}
@@ -126,7 +124,6 @@ def test_a_comparison_of_histories_shows_an_exception_in_a_node() -> None:
     assert "on_request: ValueError" in found.value.violation.message
 
 
-@pytest.mark.lengthy
 def test_failures_of_one_bug_have_files_of_their_own(folder: Path) -> None:
     broken = DUEL.replace(protocol="ignores-accepted-values")
     runs = (simulate(broken, seed=seed, checks=("agreement",)) for seed in range(200))
@@ -139,7 +136,6 @@ def test_failures_of_one_bug_have_files_of_their_own(folder: Path) -> None:
     assert {Failure.load(path).schedule for path in folder.glob("*.json")} == {*schedules}
 
 
-@pytest.mark.slow
 def test_a_run_that_is_not_reproducible_says_so() -> None:
     error = unsafe(simulate(Scenario(protocol=Unordered, requests=20), seed=0))
 
@@ -186,7 +182,6 @@ class Ticking(Node):
         self.set_timer("tick", 0.01, 0.02)
 
 
-@pytest.mark.lengthy
 def test_a_given_schedule_is_shown_as_it_is_with_the_params():
     scenario = Scenario(protocol=Ticking, params={"rounds": 1}, requests=0, horizon="1s")
     with pytest.raises(SafetyViolation) as raised:

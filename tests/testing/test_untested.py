@@ -62,7 +62,6 @@ def compare(run):
         assert len(set(values)) == 1, "they differ"
 
 
-@pytest.mark.lengthy
 def test_a_comparison_of_the_user_fails_although_another_check_fails_first():
     with pytest.raises(AssertionError, match="they differ"):
         check(BROKEN, compare, 100)
@@ -79,7 +78,6 @@ def test_a_run_goes_on_until_a_check_of_stop_at_is_violated():
 
 
 @pytest.mark.parametrize("test", [compare, assert_histories_agree, id])
-@pytest.mark.lengthy
 def test_an_exception_in_a_node_fails_any_test(test):
     with pytest.raises(SafetyViolation) as found:
         check(Scenario(protocol=Raising, requests=1), test)

@@ -42,7 +42,6 @@ def subjects(recwarn, words):
     return [text.partition(words)[0] for text in texts if words in text]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("number", range(2))
 @pytest.mark.parametrize(
     ("keys", "refused"),
@@ -125,7 +124,6 @@ def with_sweep(kind, **more):
 
 
 @pytest.mark.parametrize("use", [with_runs, with_scenarios, with_machine, with_sweep])
-@pytest.mark.lengthy
 def test_a_method_that_never_ran_is_named(use, recwarn):
     code = Misspelled.on_accept.__code__
 
@@ -142,7 +140,6 @@ def test_a_method_of_a_part_of_a_role_is_named(use, recwarn):
     assert subjects(recwarn, " never ran") == ["Part.misspelled"]
 
 
-@pytest.mark.lengthy
 def test_workers_of_a_sweep_report_it(recwarn):
     with_sweep(Misspelled, jobs=2)
 
@@ -184,7 +181,6 @@ def test_a_gap_in_the_search_of_an_example_is_an_error():
         example_of(Scenario(protocol=Member, requests=1), 0)
 
 
-@pytest.mark.lengthy
 @pytest.mark.own_errors
 @pytest.mark.parametrize(
     ("module", "name"),

@@ -57,8 +57,6 @@ def test_a_crash_loses_the_queue_and_frees_the_processor():
     assert row.utilisation == 0.33
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize(
     ("load", "requests"), sized(ci=[(0.5, 30_000)], full=[(0.5, 30_000), (0.8, 250_000)])
 )
@@ -77,7 +75,6 @@ def test_poisson_gaps_have_the_right_mean_even_if_it_is_no_whole_microsecond(rat
 
 
 @pytest.mark.parametrize(("acceptors", "failed", "batch"), [(3, 0, 1), (9, 4, 1), (5, 1, 4)])
-@pytest.mark.lengthy
 def test_paxos_saturates_at_the_bound_of_its_leader(acceptors, failed, batch):
     scenario = Scenario(
         acceptors=acceptors, failed_acceptors=failed, batch_size=batch, batch_wait="10ms",

@@ -12,7 +12,6 @@ def share_with_at_most_two_down(technicians):
     return sum(weights[:3]) / sum(weights)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("technicians", [1, 2])
 def test_the_share_of_time_with_a_quorum_is_that_of_the_closed_form(technicians):
     page, program = DOCS["simpy.md"], {"__name__": "crew"}

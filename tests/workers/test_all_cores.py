@@ -26,7 +26,6 @@ def forked_workers():
 
 
 @pytest.mark.usefixtures("forked_workers")
-@pytest.mark.lengthy
 def test_guided_search_does_not_depend_on_processes_or_interruptions(monkeypatch, tmp_path):
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
     monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_MAX", 15)
@@ -87,7 +86,6 @@ def test_workers_join_at_once_unless_a_failure_may_end_the_search(monkeypatch, m
     assert (report.jobs, report.schedules) == (jobs, 24)
 
 
-@pytest.mark.lengthy
 def test_a_search_for_one_failure_does_not_wait_for_a_whole_round():
     told = []
     fuzz(Scenario.named("duel"), range(130), jobs=2, max_failures=1, on_progress=told.append)
@@ -115,7 +113,7 @@ def test_no_more_rounds_than_jobs_are_tried_at_a_time_while_this_process_has_one
     assert (counts[4], counts[8]) == (1, 3)
 
 
-@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_workers_join_a_long_sweep(monkeypatch):
     monkeypatch.setattr("paxos_des.sweep.runner.usable_cores", lambda: 2)
     monkeypatch.setattr("paxos_des.sweep.runner.ALONE_S", 0.001)
@@ -126,7 +124,7 @@ def test_workers_join_a_long_sweep(monkeypatch):
     assert joined.drop(columns="pid").equals(alone.drop(columns="pid"))
 
 
-@pytest.mark.slow
+@pytest.mark.extras
 def test_fuzz_on_dask_has_the_results_of_one_process():
     protocol = f"{ROOT}/experiments/primary_backup.py:Register"
     command = ("fuzz", "--protocol", protocol, "--seeds", "0:20", "--set", "drop=0.01", "--json")

@@ -116,8 +116,6 @@ if __name__ == "__main__":
 SWEEP = ("-m", "paxos_des", "sweep", "--protocol", "server.py:Server", "--vary", "nodes=1:9",
          "--set", "requests=5", "--quick", "--json", "--out", "out")  # fmt: skip
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def project(tmp_path):
@@ -170,6 +168,7 @@ def test_the_start_method_does_not_matter(project, method):
     assert "gives another run in a worker" in done.stdout
 
 
+@pytest.mark.extras
 def test_dask_workers_with_threads_and_without_the_files_run_the_current_code(project, cluster):
     command = (*SWEEP, "--dask", cluster.scheduler_address)
     assert Path.cwd() != project
@@ -183,6 +182,7 @@ def test_dask_workers_with_threads_and_without_the_files_run_the_current_code(pr
     assert "install the same version" in refused.stderr
 
 
+@pytest.mark.extras
 def test_a_sweep_says_that_it_waits_for_workers(project, cluster):
     cluster.scale(0)
     command = [sys.executable, *SWEEP, "--dask", cluster.scheduler_address]

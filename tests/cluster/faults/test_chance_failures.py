@@ -100,7 +100,6 @@ def test_the_rest_of_a_time_is_that_of_renewal_theory(delay, mean_us, rest_us):
     assert sum(rests) / len(rests) == pytest.approx(rest_us, rel=0.04)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("up", "repair"), [("3s", "1s"), ("exponential 3s", "1s"), ("exponential 3000h", "1000h")]
 )

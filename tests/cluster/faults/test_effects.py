@@ -98,12 +98,11 @@ def random_faults(dice, among):
 
 SEEDS = [
     range(30),
-    pytest.param(range(30, sized(ci=50, full=1100)), marks=(pytest.mark.slow, pytest.mark.deep)),
+    range(30, sized(ci=50, full=1100)),
 ]
 
 
 @pytest.mark.parametrize("seeds", SEEDS)
-@pytest.mark.lengthy
 def test_nodes_do_the_same_without_a_fault_that_is_said_to_have_no_effect(seeds):
     removed = 0
     for seed in seeds:
@@ -121,7 +120,6 @@ def test_nodes_do_the_same_without_a_fault_that_is_said_to_have_no_effect(seeds)
     assert removed > len(seeds) / 2
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("seeds", SEEDS)
 def test_the_words_name_each_crash_and_each_lost_write(seeds):
     for seed in seeds:
@@ -209,7 +207,6 @@ def test_any_fault_that_crashes_a_node_names_the_lost_write(fault):
     assert "node-1 loses its write of at" in run_of(fault, fsync="4ms")[0].words.faults[0]
 
 
-@pytest.mark.lengthy
 def test_ten_times_the_faults_take_at_most_twelve_times_the_calls():
     tables = kinds("node-0", LINK, {"duration": "1ms"})
     tables.append({"on": {"sends": "Note", "nth": 10**4}, "cut": LINK})

@@ -99,8 +99,6 @@ def random_keys(seed):
     return keys
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_all_works_after_any_faults_that_end():
     for seed in range(sized(ci=100, full=1500)):
         assert_all_works(seed, **random_keys(seed))

@@ -170,7 +170,6 @@ def test_the_return_of_failed_nodes_is_told_and_replayed():
     assert simulate(saved, schedule=run.schedule).digest == run.digest
 
 
-@pytest.mark.lengthy
 def test_shrinking_removes_a_return_that_the_bug_does_not_need():
     keys = {"protocol": "accept-below-promise", "failed_acceptors": 2, "failed_for": "20ms"}
     failure = fuzz("duel", 20, max_failures=1, jobs=1, **keys).bugs[0].failure
@@ -230,8 +229,6 @@ class NeedsThird(Leaderless):
         return super().is_enough(voters) and "node-3" in voters
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("at", ["0us", "100us"])
 def test_a_bug_that_needs_a_certain_failed_node_is_found_shrunk_and_fixed(at):
@@ -245,7 +242,6 @@ def test_a_bug_that_needs_a_certain_failed_node_is_found_shrunk_and_fixed(at):
     assert_needs_its_bug(failure, Leaderless)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("order", ["index", "nearest", "random"])
 def test_a_bounded_nemesis_counts_failed_nodes_from_their_time_on(order):
     nemesis = {"kinds": ["crash"], "every": "20ms", "lasts": ["20ms", "50ms"], "until": "900ms"}
@@ -339,13 +335,13 @@ def test_other_points_of_a_sweep_do_not_change_the_warning_about_the_primary(key
         ({"failed_order": "random"}, "other failed nodes"),
     ],
 )
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_explore_says_what_it_leaves_out(keys, limit):
     found = explore(Scenario(acceptors=2, leaders=1, requests=1, failed_nodes=1, **keys))
 
     assert any(limit in one for one in found.scope.not_covered)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["multi-paxos", Voting])
 def test_the_keys_are_drawn_unless_a_test_has_fixed_its_failed_nodes(protocol):
     seeded = settings(derandomize=True, database=None, phases=["generate"])

@@ -174,7 +174,6 @@ def test_a_state_cuts_its_links_and_clients_ask_again(state, lost):
 @pytest.mark.parametrize(
     ("needed", "nodes", "left"), [(None, 3, 1), (None, 4, 1), (None, 5, 2), (1, 3, 2), (4, 5, 1)]
 )
-@pytest.mark.lengthy
 def test_all_nodes_but_those_that_are_needed_get_a_fault(needed, nodes, left):
     scenario = with_keys(SHORT, needing(needed, Alone), STATES, nodes=nodes, requests=1)
 
@@ -209,7 +208,6 @@ def test_a_node_that_has_lost_its_disk_is_never_in_the_core():
     }
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("needed", "most"), [(None, 2), (1, 4), (4, 1), ("all", 2)])
 def test_a_bounded_nemesis_stops_as_many_nodes_as_the_protocol_can_spare(needed, most):
     keys = {"nemesis.kinds": ["crash"], "nemesis.every": "5ms", "nemesis.lasts": ["90ms", "99ms"]}
@@ -328,8 +326,6 @@ def test_wrong_values_are_refused(says, setting):
     assert_refuses(says, in_process("run", "lasting", "--set", setting))
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(("bug", "faults"), [(WaitsForAll, 1), (OneBackup, 1), (NotReallyAlone, 2)])
 def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(bug, faults):
@@ -341,8 +337,6 @@ def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(bug, fau
     assert_needs_its_bug(failure, bug.__base__)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
     failure = find(Bug(with_keys(LASTING, StaysTogether, drop=0), StartsTogether), seeds=50)
@@ -350,8 +344,6 @@ def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
     assert_needs_its_bug(failure, StartsTogether)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("protocol", ["multi-paxos", Raft, Copies, Alone])
 def test_correct_protocols_make_progress(protocol):
     seeds = range(sized(ci=10, full=60))
@@ -371,7 +363,6 @@ def test_correct_protocols_make_progress(protocol):
         ({"protocol": Copies, "liveness_deadline": "5s"}, False),
     ],
 )
-@pytest.mark.slow
 def test_drawn_scenarios_ask_only_for_the_progress_that_is_declared(keys, may_leave):
     seen = set()
 
@@ -396,7 +387,6 @@ def test_paxos_loses_leaders_only_if_another_one_can_take_over(keys, leaders):
     assert (left["leader"], left["acceptor"]) == (leaders, 2)
 
 
-@pytest.mark.slow
 def test_hypothesis_says_if_it_draws_no_fault_that_lasts():
     def check(protocol):
         @settings(max_examples=30)
@@ -413,7 +403,6 @@ def test_hypothesis_says_if_it_draws_no_fault_that_lasts():
     assert not check(needing(2))
 
 
-@pytest.mark.slow
 def test_a_second_bug_does_not_replace_the_failure_of_a_fixed_one(tmp_path, monkeypatch):
     source = (
         "from paxos_des import Node\n"
@@ -483,7 +472,6 @@ def test_faults_that_end_by_themselves_get_no_warning():
         (with_keys(SHORT, Copies, nemesis=None, failed_nodes=1), None),
     ],
 )
-@pytest.mark.lengthy
 def test_a_search_says_if_no_fault_has_lasted(scenario, said):
     sentences = [one for one in fuzz(scenario, 2).not_tried if "deadline" in one]
 

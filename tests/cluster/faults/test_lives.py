@@ -52,7 +52,6 @@ def befell(run: Run, *events: str) -> list[tuple[int, str, str]]:
     ]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("fault", ["crash", "fail", "pause"])
 def test_a_schedule_replays_lives(fault: str) -> None:
     """Also where all times are whole milliseconds: so each end of a life has company."""
@@ -119,7 +118,6 @@ def test_no_life_ends_after_until_and_all_come_back() -> None:
     assert len(restarts) == len(crashes)
 
 
-@pytest.mark.lengthy
 def test_times_have_the_means_that_the_scenario_states() -> None:
     """A sum of exponential times is gamma, exactly. Means 15 % longer do not pass."""
     scenario = Scenario(

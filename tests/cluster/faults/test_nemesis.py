@@ -48,7 +48,6 @@ def faults_of(run: Run) -> list[Choice]:
     ]
 
 
-@pytest.mark.lengthy
 def test_a_schedule_replays_a_nemesis() -> None:
     seen = set()
     for seed, (kinds, bounded) in enumerate(
@@ -102,7 +101,6 @@ def test_in_the_end_all_is_healed_and_all_is_chosen() -> None:
         assert all(one["time_us"] <= 2_000_000 for one in run.trace if one["event"] == "nemesis")
 
 
-@pytest.mark.lengthy
 def test_a_bounded_nemesis_never_harms_more_than_a_minority_and_an_unbounded_one_does() -> None:
     """As the trace has it: crashed, paused or deaf; and who has refused to come back."""
     kinds = ["crash", "crash-loop", "pause", "fail", "corrupt", "fsync-fails"]
@@ -119,7 +117,6 @@ def test_a_bounded_nemesis_never_harms_more_than_a_minority_and_an_unbounded_one
     assert max(map(most_acceptors_harmed, runs)) > 2
 
 
-@pytest.mark.lengthy
 def test_every_kind_is_drawn_and_everyone_is_aimed_at() -> None:
     """Of the faults themselves: hardly anything else is simulated."""
     happened: Counter[str] = Counter()
@@ -187,7 +184,6 @@ def test_an_intervention_beyond_the_bound_makes_a_run_unbounded() -> None:
     assert not nemesis.bounded
 
 
-@pytest.mark.lengthy
 def test_nodes_of_ones_own_crash_after_a_message_and_pause_together_in_some_runs() -> None:
     scenario = Scenario.named("own").replace(protocol=Paxos, requests=3)
     kinds: set[frozenset[str]] = set()

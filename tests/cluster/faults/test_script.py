@@ -425,7 +425,6 @@ def test_the_default_search_keeps_the_script_in_all_runs(capsys):
     assert "4 ok" in capsys.readouterr().out
 
 
-@pytest.mark.lengthy
 def test_a_hosted_library_takes_steps_but_has_no_timers():
     class Echo(Program):
         packages = ()
@@ -445,7 +444,6 @@ def test_a_hosted_library_takes_steps_but_has_no_timers():
         plain.replace(faults=[{"at": "1ms", "timeout": "node-0"}])
 
 
-@pytest.mark.slow
 def test_the_failure_of_a_script_is_shrunk_and_passes_with_the_fix(tmp_path, monkeypatch):
     for name in ("epaxos.py", "sutra.toml"):
         shutil.copy(SUTRA.parent / name, tmp_path)
@@ -462,7 +460,6 @@ def test_the_failure_of_a_script_is_shrunk_and_passes_with_the_fix(tmp_path, mon
     assert paxos_des("replay", found, "--trust") == 0
 
 
-@pytest.mark.lengthy
 def test_a_storm_that_a_script_causes_is_no_violation():
     scenario = Scenario(
         protocol=f"{EXPERIMENTS}/raft/raft.py:Raft",

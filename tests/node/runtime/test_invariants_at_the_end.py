@@ -137,7 +137,6 @@ class CleansLate(Dirty):
         self.is_dirty = False
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("keys", ENDS)
 @pytest.mark.parametrize(
     ("bug", "twin", "nodes"), [(Silent, Tells, 3), (Dirty, CleansLate, 1)], ids=["tells", "cleans"]
@@ -198,7 +197,6 @@ def test_a_live_cluster_is_judged_as_if_it_ended_now(kind, checks):
     ]
 
 
-@pytest.mark.slow
 def test_hypothesis_finds_it():
     def search(kind):
         @settings(max_examples=5, database=None, derandomize=True)

@@ -98,6 +98,7 @@ def test_a_shrunk_and_saved_failure_keeps_its_params(tmp_path):
     assert failure.replay().verdict == "violated"
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_raft_is_swept_over_its_election_timeout():
     raft = f"{ROOT}/experiments/raft/raft.py:Raft"
     scenario = Scenario(protocol=raft, requests=1, request_timeout="20ms")

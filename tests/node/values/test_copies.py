@@ -30,7 +30,6 @@ def lives(*steps):
 
 @settings(max_examples=50, derandomize=True, deadline=None)
 @given(st.sampled_from(CLASSES), leaves, wrappers)
-@pytest.mark.lengthy
 def test_each_delivery_brings_the_message_as_it_was_sent(kind, leaf, functions):
     received = []
 
@@ -48,7 +47,6 @@ def test_each_delivery_brings_the_message_as_it_was_sent(kind, leaf, functions):
     assert received == [picture(kind(wrapped(leaf, functions)))] * 4
 
 
-@pytest.mark.lengthy
 @settings(max_examples=40, derandomize=True, deadline=None)
 @given(leaves, wrappers)
 def test_a_restart_brings_values_as_they_were_written(leaf, functions):
@@ -92,7 +90,6 @@ CHANGES = (
 
 @settings(max_examples=60, derandomize=True, deadline=None)
 @given(st.lists(st.lists(st.sampled_from(CHANGES), min_size=1, max_size=6), min_size=1, max_size=3))
-@pytest.mark.lengthy
 def test_changes_that_are_written_are_no_violation_and_are_restored(changes):
     before = {}
 

@@ -85,7 +85,6 @@ def test_a_value_equals_itself_in_another_order_and_read_from_json(leaf, functio
 
 @settings(max_examples=30, derandomize=True, deadline=None)
 @given(leaves, leaves, st.booleans(), wrappers)
-@pytest.mark.lengthy
 def test_checks_judge_alike_in_each_recording_mode_and_on_the_saved_trace(
     tmp_path_factory, leaf, other, is_equal, functions
 ):
@@ -152,10 +151,11 @@ def outcomes():
     return [(run.verdict, run.digest, run.decisions) for run in runs]
 
 
-@pytest.mark.slow
 def test_verdicts_digests_and_schedules_do_not_depend_on_the_hash_seed():
     line = [sys.executable, "-c", "import test_equal_values as it; print(it.outcomes())"]
-    folders = os.pathsep.join(map(str, Path(__file__).parents[:3:2]))
+    folders = os.pathsep.join(
+        map(str, (Path(__file__).parent, Path(__file__).parents[2] / "common"))
+    )
     for seed in "12":
         variables = os.environ | {"PYTHONHASHSEED": seed, "PYTHONPATH": folders}
         assert subprocess.check_output(line, env=variables, text=True) == f"{outcomes()}\n"

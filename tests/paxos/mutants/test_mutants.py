@@ -103,6 +103,7 @@ def test_every_mutant_has_a_check_a_source_a_description_and_a_schedule(
         assert mutant.replacement.__doc__, name
 
 
+@pytest.mark.smoke
 def test_every_schedule_replays_to_its_digest_and_violates_its_check(
     failures: dict[str, Failure],
 ) -> None:
@@ -115,6 +116,7 @@ def test_every_schedule_replays_to_its_digest_and_violates_its_check(
         assert not run.unused_overrides, name
 
 
+@pytest.mark.smoke
 def test_the_correct_protocol_passes_every_schedule(failures: dict[str, Failure]) -> None:
     for name, failure in failures.items():
         scenario = failure.scenario.replace(protocol=MULTI_PAXOS.name)
@@ -123,7 +125,7 @@ def test_the_correct_protocol_passes_every_schedule(failures: dict[str, Failure]
         assert not run.violations, name
 
 
-@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_in_other_scenarios_a_mutant_runs_or_is_refused() -> None:
     for preset, requests in (("lossy", 2), ("small-log", 20)):
         scenario = Scenario.named(preset).replace(requests=requests)
@@ -133,8 +135,6 @@ def test_in_other_scenarios_a_mutant_runs_or_is_refused() -> None:
                 assert run.verdicts["no-exceptions"] == "ok", (preset, name)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_the_correct_protocol_passes_with_other_seeds() -> None:
     for scenario in scenarios():
         assert_passes(scenario, sized(ci=3, full=1_000))
@@ -152,6 +152,7 @@ def test_each_check_sees_a_bug_that_no_other_check_sees(failures: dict[str, Fail
             assert (run.verdict == "violated") == (checks == (check,)), (name, checks)
 
 
+@pytest.mark.smoke
 def test_a_saved_trace_is_judged_as_its_run_was(
     failures: dict[str, Failure], tmp_path: Path
 ) -> None:
@@ -181,12 +182,10 @@ def test_a_core_is_as_small_as_known_or_there_is_a_reason(
         assert is_larger == (name in LARGER_CORES), name
 
 
-@pytest.mark.lengthy
 def test_no_part_of_a_schedule_can_be_removed(failures: dict[str, Failure]) -> None:
     assert [name for name, failure in failures.items() if removable(failure)] == []
 
 
-@pytest.mark.slow
 def test_one_of_the_stated_seeds_fails() -> None:
     bounds = {name: bound for bound, names in FAILS_WITHIN_SEEDS.items() for name in names}
     for name, mutant in MUTANTS.items():

@@ -57,7 +57,6 @@ def test_one_leader_disagrees_with_itself_if_an_accept_takes_more_than_15_second
         assert (run.verdict == "violated") == (seconds > 15), seconds
 
 
-@pytest.mark.lengthy
 def test_without_its_bugs_it_passes_in_the_scenarios_of_its_mutants() -> None:
     with registered(with_bugs()) as correct:
         for mutant in PROGRAMS:
@@ -69,8 +68,6 @@ def test_without_its_bugs_it_passes_in_the_scenarios_of_its_mutants() -> None:
             assert any(run.stats.chosen for run in runs), mutant.name
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_without_its_bugs_it_passes_rough_duels() -> None:
     with registered(with_bugs()) as correct:
         scenario = Scenario.named("duel").replace(**LOSSY_DUEL, protocol=correct.name)

@@ -55,7 +55,6 @@ def thrown(seed=0, **keys):
     return simulate(Scenario(protocol=Thrower, nodes=3, requests=0, **keys), seed=seed)
 
 
-@pytest.mark.lengthy
 @settings(max_examples=20)
 @given(
     seed=st.integers(0, 999),

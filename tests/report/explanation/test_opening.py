@@ -244,7 +244,6 @@ class DeletesReportedVote(Acceptor):
             del self.votes[message.slot]
 
 
-@pytest.mark.lengthy
 def test_the_summary_of_a_variant_has_the_step_that_breaks_the_rule():
     scenario = Scenario.named("duel").replace(protocol=DeletesReportedVote, drop=0.3)
     runs = (simulate(scenario, seed=seed, checks=["reported-votes"]) for seed in range(300))
@@ -387,7 +386,6 @@ class Recurses(Node):
         self.on_start()
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("kind", "code", "gap"),
     [(Spins, "while self.turns", "more rounds"), (Recurses, "on_start()", "the further lines")],
@@ -459,7 +457,6 @@ assert texts == (run.explain(), run.explain(11)) and "_on_prepare" in texts[1]
 """
 
 
-@pytest.mark.lengthy
 def test_another_tracer_sees_the_return_of_each_call():
     subprocess.run([sys.executable, "-c", TRACED], check=True)  # noqa: S603 - our own text
 
@@ -468,7 +465,6 @@ def last_command(text):
     return shlex.split(re.findall(r"(?m)^paxos-des (show .* --(?:step|node) .*)$", text)[-1])
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "words",
     [

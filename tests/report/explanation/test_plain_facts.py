@@ -8,15 +8,11 @@ import sys
 from typing import NamedTuple
 
 import pytest
-from failures import assert_explained
 from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.paxos.mutants import MUTANTS
-from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.report.explanation.explain import explanation_of
 from paxos_des.report.explanation.tables import rounds_table
-from paxos_des.search.failures import Failure
 
 
 class Vote(NamedTuple):
@@ -35,43 +31,6 @@ class Packet(NamedTuple):
 def run_of(protocol, nodes=1, **keys):
     usual = {"requests": 0, "stop_when": "horizon", "horizon": "1s", "delay": "1ms"}
     return simulate(Scenario(protocol=protocol, nodes=nodes, **usual | keys), schedule=())
-
-
-def steps_that_get_delayed_messages(run):
-    """Return the node and the time of each delivery that an override has delayed, by the trace."""
-    delays = {(one.key.place, one.answer) for one in run.overrides if one.key.kind == "delay"}
-    deliveries = {(one["node"], one["time_us"]) for one in run.trace if one["event"] == "deliver"}
-    for sent in (one for one in run.trace if one["event"] == "send"):
-        for target, delay_us in zip(sent["to"], sent["delays_us"], strict=False):
-            arrival = target, sent["time_us"] + (delay_us if type(delay_us) is int else 0)
-            is_in_time = arrival[1] < run.first_violation.time_us
-            if (
-                ((sent["node"], target), delay_us) in delays
-                and arrival in deliveries
-                and is_in_time
-            ):
-                yield arrival
-
-
-@pytest.mark.lengthy
-def test_each_built_in_failure_has_its_delayed_messages_and_points_at_no_step():
-    compared = 0
-    for name in MUTANTS:
-        run = Failure.load(schedule_path(name)).replay()
-        told = assert_explained(run)
-        text = told.with_next_step()
-        shown = {(one["node"], one["time_us"]) for one in told.to_json()["why"]}
-        delayed = set(steps_that_get_delayed_messages(run))
-        compared += len(delayed)
-        sent = {one["time_us"] for one in run.trace if one["event"] == "send"}
-        delays = (
-            one for one in told.to_json()["faults"] if re.search("from .* take ", one["text"])
-        )
-
-        assert delayed <= shown, name
-        assert {one["time_us"] for one in delays} <= sent, name
-        assert not re.search(r"step=\d|It drops", text), name
-    assert compared > 10
 
 
 class Forgets(Node):
@@ -290,7 +249,6 @@ class Mine(Node):
 """
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("options", [(), ("--step", "2"), ("--node", "node-0")])
 def test_a_run_that_the_code_has_changed_says_so_first(tmp_path, options):
     def command(*words):

@@ -32,7 +32,6 @@ def saved(name):
     return Failure.load(FAILURES / f"{name}.json" if name[0].isupper() else schedule_path(name))
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("name", "time_us", "node", "shown"),
     [
@@ -79,7 +78,6 @@ def test_paxos_says_who_was_counted_in_which_slot():
     assert "from slot 2 on" in text
 
 
-@pytest.mark.lengthy
 def test_a_decision_names_the_answers_that_it_rests_on():
     run = Failure.load("experiments/epaxos/small-fast-quorum.json").replay()
     calls = [one.call for one in assert_explained(run).moments if one.call]
@@ -104,7 +102,6 @@ def test_missing_progress_has_the_last_step_that_helped_and_what_repeats():
     assert any("to node-2 (lost)" in one["text"] for one in steps)
 
 
-@pytest.mark.lengthy
 def test_the_text_is_the_same_everywhere(tmp_path):
     options = "--check=agreement", "--seeds=0:1", "--jobs=1", "--no-shrink", f"--out={tmp_path}"
     _, found, _ = in_process("fuzz", "duel", "--protocol=accept-below-promise", *options)
@@ -148,7 +145,6 @@ def test_print_is_one_line_with_the_verdict():
         assert len(str(one)) < 300
 
 
-@pytest.mark.lengthy
 def test_the_picture_has_the_messages_of_the_steps():
     run = saved("StaleTruncation").replay()
     steps = [one for one in assert_explained(run).moments if one.call]

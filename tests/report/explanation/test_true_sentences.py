@@ -59,7 +59,6 @@ def faults_told(*faults, **keys):
     return lines
 
 
-@pytest.mark.lengthy
 def test_each_kind_of_fault_and_its_end_have_their_sentences(snapshot):
     told = {}
     for kind, rule in RULES.items():
@@ -114,7 +113,6 @@ class Gossips(Busy):
         super().on_start()
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(3))
 def test_a_state_is_that_of_the_deadline_and_keeps_the_entry_of_the_violation(seed):
     random = Random(seed)

@@ -261,15 +261,12 @@ def test_lines_values_outcomes_changes_and_losses_are_true(tmp_path_factory, see
     check_drawn_protocol(tmp_path_factory.getbasetemp(), seed)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("first", [0, 30])
 def test_they_are_true_of_many_more_protocols(tmp_path, first):
     for seed in range(first, first + sized(ci=8, full=30)):
         check_drawn_protocol(tmp_path, seed)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", ["raft/raft.py:Raft", "viewstamped/vr.py:Replica"])
 def test_the_lines_and_outcomes_of_real_protocols_are_true(protocol):
     file, name = (ROOT / "experiments" / protocol).as_posix().rsplit(":", 1)
@@ -352,7 +349,7 @@ def test_a_reloaded_module_shows_its_new_code(tmp_path, monkeypatch):
         del sys.modules["reloaded_node"]
 
 
-@pytest.mark.parametrize("size", [10, pytest.param(100_000, marks=pytest.mark.lengthy)])
+@pytest.mark.parametrize("size", [10, 100_000])
 def test_a_short_step_of_a_large_node_has_all_its_lines(tmp_path, size):
     lines = ["self.kv[0] = -1", "a = self.kv[5]", *["a += 1"] * 20, "self.n = a", "assert a < 0"]
     start = f"self.kv, self.n = dict.fromkeys(range({size}), 0), 0"

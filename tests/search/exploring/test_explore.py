@@ -23,7 +23,6 @@ from paxos_des.sim.events import LearnEvent
 
 DUEL = Scenario.named("duel")
 SMALL = DUEL.replace(acceptors=1)
-slow = pytest.mark.slow
 
 
 def outcomes(found):
@@ -44,7 +43,6 @@ def test_either_leader_may_win_a_duel():
     assert len(outcomes(found)) == 7  # nothing, or one of two values at either leader or at both
 
 
-@slow
 @pytest.mark.parametrize(
     ("protocol", "crashes"),
     [("accept-below-promise", "0"), ("ignores-accepted-values", "0"), ("volatile-vote", "1")],
@@ -58,7 +56,6 @@ def test_a_counterexample_has_a_file_a_page_and_a_replay(protocol, crashes, tmp_
     assert len(list(tmp_path.glob("agreement-*.html"))) == 1
 
 
-@slow
 @pytest.mark.parametrize(("removed", "code"), [("no line", 0), ('self.storage["term"] = term', 1)])
 def test_the_election_of_the_guide_needs_its_stored_term(removed, code, tmp_path):
     guide = (ROOT / "docs/own-protocols.md").read_text(encoding="utf-8")
@@ -86,7 +83,6 @@ class Decides(Node):
 """
 
 
-@pytest.mark.lengthy
 def test_the_failure_of_a_fixed_bug_is_not_replaced_by_that_of_another(tmp_path):
     def find(first):
         (tmp_path / "decides.py").write_text(TWO_BUGS.format(first=first))
@@ -154,7 +150,6 @@ class SendsBeforeWriting(Receiver):
             self.storage["vote"] = ping.number
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("protocol", "needs"),
     [
@@ -201,7 +196,6 @@ class Announces(Node):
         self.learned(0, "heard")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("full", [False, True])
 @pytest.mark.parametrize(
     ("protocol", "crashes"), [(FormatsAtStart, 1), (FormatsAtRestart, 2), (Announces, 1)]
@@ -255,8 +249,6 @@ def test_the_answer_says_if_no_client_retries():
     assert "retries" not in str(enough.scope.not_covered)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_reductions_lose_no_outcome_of_a_random_protocol():
     for seed in range(sized(ci=30, full=300)):
 
@@ -296,7 +288,6 @@ SCOPES = (
 )  # fmt: skip
 
 
-@slow
 @pytest.mark.parametrize(("protocol", "scope"), list(product(ROLES, SCOPES)))
 def test_reductions_change_no_result_of_paxos(protocol, scope):
     scenario = DUEL.replace(protocol=protocol, acceptors=scope[0])
@@ -317,8 +308,6 @@ class AnyMessage:
         return (action, self.random.choice(places)) if places else None
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 def test_the_outcome_of_each_random_run_is_among_those_of_the_search():
     found, learned, met = explore(SMALL.replace(max_slots=2)), [], set()
 
@@ -334,7 +323,6 @@ def test_the_outcome_of_each_random_run_is_among_those_of_the_search():
     assert met <= outcomes(found)
 
 
-@slow
 def test_the_count_does_not_depend_on_the_hash_seed():
     command = [sys.executable, "-m", "paxos_des", "explore", "duel", "--json"]
 

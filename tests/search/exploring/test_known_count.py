@@ -6,8 +6,6 @@ next. A state includes which operations of the other client had ended when a rea
 
 from typing import NamedTuple
 
-import pytest
-
 from paxos_des import Node, Scenario
 from paxos_des.search.exploring import explore
 
@@ -89,7 +87,6 @@ class User(Node):
             self.results.append(note.value)
 
 
-@pytest.mark.lengthy
 def test_the_full_search_counts_the_same_states():
     protocol, nodes = {"server": Server, "user": User}, {"server": 3, "user": 2}
 

@@ -108,8 +108,6 @@ def replay_after(tmp_path, monkeypatch):
     return find
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch):
     monkeypatch.setattr("paxos_des.cli.shrink.SEARCH_EVENTS", 1_000)
@@ -123,8 +121,6 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
     assert replay({**no_reads, "self.reply(request)": "pass"}, "shrink")[0] == 3
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
     crashes = ("--set", "nodes=1", "--set", "requests=30", "--set", "nemesis.kinds=['crash']")
@@ -154,8 +150,6 @@ def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
         assert (code, f"no answer to {what}" in " ".join(said.split())) == (3, True), said
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_what_had_no_answer_with_the_bug_needs_none_after_the_fix(replay_after):
     silent = {"class Lease(Node):": "class Lease(Node):\n    def on_request(self, _): ..."}
@@ -164,8 +158,6 @@ def test_what_had_no_answer_with_the_bug_needs_none_after_the_fix(replay_after):
     assert replay({**silent, "(0.19, 0.30)": "(0.21, 0.30)"})[0] == 0
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_an_override_does_not_undo_a_fix_of_a_timeout(replay_after):
     replay = replay_after("Lease", {}, *IDLE)
@@ -173,14 +165,12 @@ def test_an_override_does_not_undo_a_fix_of_a_timeout(replay_after):
     assert replay({"(0.19, 0.30)": "(0.21, 0.30)", "(0.10, 0.20)": "(0.10, 0.15)"})[0] == 0
 
 
-@pytest.mark.slow
 def test_a_longer_timeout_is_no_fix(replay_after):
     replay = replay_after("Handover", {}, *IDLE, "--set", "delay=1ms", "--set", "horizon=5s")
 
     assert replay({'"take", 0.5': '"take", 3'})[0] == 1
 
 
-@pytest.mark.slow
 def test_a_renamed_message_is_no_fix_but_one_that_is_not_needed_any_more_is(
     replay_after, monkeypatch
 ):

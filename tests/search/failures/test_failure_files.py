@@ -40,7 +40,6 @@ def document() -> Document:
     return found
 
 
-@pytest.mark.lengthy
 def test_what_is_loaded_is_what_was_saved(tmp_path: Path) -> None:
     """Of every shipped scenario, and with every kind of decision."""
     path = tmp_path / "it.json"
@@ -214,7 +213,6 @@ REFUSED: tuple[tuple[str, Edit], ...] = (
 )  # fmt: skip
 
 
-@pytest.mark.lengthy
 def test_refuses_what_cannot_be(file: Path) -> None:
     for says, edit in REFUSED:
         found = document()
@@ -324,8 +322,6 @@ def assert_bears(file: Path, content: bytes, number: int) -> int:
     return code
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_fuzzed_files_are_refused_or_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

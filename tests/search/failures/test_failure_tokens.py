@@ -57,7 +57,6 @@ def test_replay_shows_where_the_nearest_passing_run_parts() -> None:
     assert "(1, 1) slot 0 lost" not in passing
 
 
-@pytest.mark.lengthy
 def test_a_failure_without_overrides_is_compared_with_a_random_run(tmp_path):
     scenario = Scenario.named("duel").replace(protocol="accept-below-promise", drop=0.5)
     Failure.of(scenario, (), "promises").save(tmp_path / "it.json")

@@ -67,7 +67,7 @@ def assert_same_run(failure, other):
     assert run.overrides == other.schedule  # matched by their fields, not by their numbers
 
 
-@pytest.mark.parametrize("step", [8, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("step", [8, 1])
 def test_the_failures_of_mutants_replay_in_any_order(step):
     for name in list(MUTANTS)[::step]:
         failure = Failure.load(saved_schedule(name))
@@ -76,7 +76,6 @@ def test_the_failures_of_mutants_replay_in_any_order(step):
         )
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(4))
 def test_a_failure_with_all_kinds_of_table_and_its_token_replay_in_any_order(seed, monkeypatch):
     monkeypatch.setattr(tokens, "TOKEN_MAX", 10**6)
@@ -110,7 +109,6 @@ def test_two_overrides_of_one_choice_are_refused_in_any_order(tmp_path):
     assert_refuses("a key of its own", in_process("replay", str(tmp_path / "it.json")))
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("name", ["gossip", "volatile-vote"])
 def test_a_trace_is_checked_and_shown_in_any_order(name, tmp_path):
     run = simulate(GOSSIP) if name == "gossip" else Failure.load(saved_schedule(name)).replay()

@@ -85,7 +85,6 @@ def test_a_bug_in_the_scenario_that_was_searched_is_no_fix():
     assert replay_failure(changed(failure, fails="on a second node")).verdict == "violated"
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("fails", "verdict"), [("never", "ok"), ("never, but names its process", "unknown")]
 )
@@ -93,7 +92,6 @@ def test_a_fix_has_to_be_reproducible(fails, verdict):
     assert replay_failure(changed(failure_at(1, horizon="2s"), fails=fails)).verdict == verdict
 
 
-@pytest.mark.lengthy
 def test_no_override_moves_a_timer_out_of_the_range_of_a_fix():
     fixed = changed(failure_at(1, horizon="2s"), fails="at 1 s", latest=0.9)
 
@@ -124,7 +122,6 @@ class NeedsAllToStart(Node):
             assert self.greetings == len(self.peers)
 
 
-@pytest.mark.lengthy
 def test_a_fix_need_not_start_without_a_node_that_shrinking_has_made_leave_early():
     def leaving(at):
         scenario = Scenario(

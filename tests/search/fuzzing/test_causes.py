@@ -65,7 +65,6 @@ def test_the_trace_has_only_lines_of_the_protocol(function, exception):
     assert all(call.startswith(HERE) for call in violation.entries[0]["traceback"])
 
 
-@pytest.mark.lengthy
 def test_an_installed_package_is_the_protocol_if_it_is_hosted_or_defines_the_node(installed):
     def read(_):
         import a_library  # noqa: PLC0415 - each node has its copy
@@ -141,7 +140,6 @@ class OftenAndRarely(Node):
         json.loads("")
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("strategy", ["random-delays", "coverage-guided"])
 def test_a_rare_exception_is_reported_after_many_of_another(strategy):
     report = fuzz(scenario_of(OftenAndRarely), range(600), strategy=strategy, shrink=False)
@@ -160,7 +158,6 @@ class TwoMistakes(Acceptor):
         super().on_message(sender, message)
 
 
-@pytest.mark.lengthy
 def test_each_line_of_a_role_is_one_bug_whatever_its_schedules(monkeypatch):
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
     scenario = Scenario.named("duel").replace(protocol=TwoMistakes)

@@ -109,17 +109,14 @@ CASES = [
         product((True, False), ("fuzz", "replay")), codes, strict=True
     )
 ]
-QUICK = "a renamed field"
 """The other changes are slow tests."""
 
 
 @pytest.mark.parametrize(
     "case",
-    [pytest.param(one, marks=() if one[0] == QUICK else pytest.mark.slow) for one in CASES],
+    CASES,
     ids=lambda case: f"{case[0]}, {case[1]}, {case[2]}",
 )
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_each_change_gets_the_right_answer(
     case: tuple[str, bool, str, int, str],
@@ -167,7 +164,6 @@ def test_a_script_that_runs_its_own_protocol_is_only_imported(
     assert in_process("run", "--protocol", "self_running.py:Counter")[0] == 0
 
 
-@pytest.mark.slow
 def test_a_run_says_whether_it_is_reproducible(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -183,7 +179,6 @@ def test_a_run_says_whether_it_is_reproducible(
         assert (found, said in printed) == (code, True), printed
 
 
-@pytest.mark.slow
 def test_a_run_that_is_not_reproducible_stays_unknown_when_it_is_continued(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -193,7 +188,6 @@ def test_a_run_that_is_not_reproducible_stays_unknown_when_it_is_continued(
     assert [in_process(*fuzz("--out", "found"))[0] for _ in range(2)] == [3, 3]
 
 
-@pytest.mark.slow
 def test_fuzzing_starts_again_if_the_code_has_changed(tmp_path: Path) -> None:
     """In new processes, as a module is imported only once."""
     answers = []
@@ -212,7 +206,6 @@ def test_fuzzing_starts_again_if_the_code_has_changed(tmp_path: Path) -> None:
     assert answers == [(0, False), (1, True), (1, False), (0, True)]
 
 
-@pytest.mark.slow
 def test_bisecting_is_not_misled_by_harmless_changes(failure: str, tmp_path: Path) -> None:
     home = tmp_path / "repository"
     home.mkdir()

@@ -87,7 +87,6 @@ class Unchanged(Acceptor):
     pass
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "protocol", [CountsAnySlot, "volatile-vote", "applies-out-of-order", "float-majority"]
 )
@@ -101,7 +100,6 @@ class NeverCatchesUp(Leader):
             super().on_message(sender, message)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", [NeverTakesOver, NeverCatchesUp])
 def test_a_variant_that_stops_misses_a_drawn_deadline(protocol):
     [bug] = fuzz(protocol=protocol, seeds=200, **FIND).bugs
@@ -109,13 +107,11 @@ def test_a_variant_that_stops_misses_a_drawn_deadline(protocol):
     assert bug.failure.check == "liveness"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted({*MUTANTS} - {"refuses-higher-accept"}))
 def test_a_built_in_bug_is_found_without_its_scenario(name):
     assert fuzz(protocol=name, seeds=1_500, **FIND).verdict == "violated"
 
 
-@pytest.mark.lengthy
 def test_drawn_scenarios_have_each_feature():
     drawn = scenarios_around({}, 150)
 
@@ -128,7 +124,6 @@ def test_drawn_scenarios_have_each_feature():
     assert {one.snapshot_interval for one in drawn} == {"never", 1, 2}
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("keys", USERS_KEYS, ids=str)
 def test_the_keys_of_the_user_stay(keys):
     wanted = Unnamed(None, keys).scenario().to_full_dict()
@@ -138,8 +133,6 @@ def test_the_keys_of_the_user_stay(keys):
     assert len({str(one) for one in drawn}) > 20
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("keys", [{}, {"protocol": Unchanged}, *USERS_KEYS], ids=str)
 def test_correct_paxos_passes_with_any_keys(keys):
     report = fuzz(seeds=sized(ci=14, full=1_500), **FIND, **keys)
@@ -147,7 +140,6 @@ def test_correct_paxos_passes_with_any_keys(keys):
     assert (report.violated, report.errors) == (0, [])
 
 
-@pytest.mark.lengthy
 def test_the_program_of_2009_passes_without_its_bugs():
     correct = with_bugs()
     with registered(replace(correct, checks=(*correct.checks, LearnedInTime))):
@@ -174,7 +166,6 @@ def test_wrong_keys_are_refused():
         fuzz(seeds=1, max_failure=1)
 
 
-@pytest.mark.lengthy
 def test_a_key_is_idle_only_if_it_is_so_in_all_drawn_scenarios():
     with warnings.catch_warnings(action="error"):
         fuzz(seeds=30, lease_duration="70ms")
@@ -182,7 +173,6 @@ def test_a_key_is_idle_only_if_it_is_so_in_all_drawn_scenarios():
         fuzz(seeds=10, lease_duration="70ms", reads="log")
 
 
-@pytest.mark.lengthy
 def test_failures_of_one_check_are_one_bug_and_their_commands_repeat_them():
     report = fuzz(protocol="accept-below-promise", seeds=20, checks=["promises"], acceptors=3)
 
@@ -193,8 +183,6 @@ def test_failures_of_one_check_are_one_bug_and_their_commands_repeat_them():
     assert json.loads(printed)["violations"][0]["message"] == bug.as_found.message
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_after_a_fix_the_advice_is_the_same_search(tmp_path):
     options = "--seeds", "20", "--max-failures", "1", "--set", "acceptors=3", *ALONE
@@ -207,7 +195,6 @@ def test_after_a_fix_the_advice_is_the_same_search(tmp_path):
     assert "fuzz --protocol multi-paxos --set acceptors=3 --max" in " ".join(printed.split())
 
 
-@pytest.mark.lengthy
 def test_hypothesis_is_not_needed():
     code = (
         "import sys; sys.modules['hypothesis'] = None; from paxos_des.search import fuzz;"
@@ -268,8 +255,6 @@ class Impatient(NeedsAll):
         super().on_request(request)
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("protocol", [NoBacktracking, CandidateNeverRetries, QuietAfterRestart])
 def test_a_bug_of_progress_is_stuck_and_no_violation(protocol):
     seeds = sized(ci=48, full=128)
@@ -279,8 +264,6 @@ def test_a_bug_of_progress_is_stuck_and_no_violation(protocol):
     assert str(report).startswith(f"safe, but stuck in {report.stuck} of {seeds} schedules")
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("protocol", [Raft, Gossip, MeantToWait])
 def test_a_correct_protocol_is_never_stuck(protocol):
     report = fuzz(protocol=protocol, seeds=sized(ci=48, full=80))
@@ -288,7 +271,6 @@ def test_a_correct_protocol_is_never_stuck(protocol):
     assert (report.outcome, report.stuck, report.first_stuck) == ("ok", 0, None)
 
 
-@pytest.mark.lengthy
 def test_a_protocol_that_is_only_slow_is_not_stuck():
     report = fuzz(protocol=Slow, seeds=12, requests=3, request_timeout="15s")
 
@@ -296,12 +278,10 @@ def test_a_protocol_that_is_only_slow_is_not_stuck():
     assert report.stuck == 0
 
 
-@pytest.mark.lengthy
 def test_clients_that_wait_long_do_not_make_a_cluster_stuck():
     assert fuzz(protocol=Raft, seeds=12, requests=6, request_timeout="25s").stuck == 0
 
 
-@pytest.mark.lengthy
 def test_the_report_says_what_was_down_and_its_command_explains_it():
     command = "fuzz", "--protocol", Scenario(protocol=NeedsAll).protocol, "--seeds", "12", *ALONE
 
@@ -322,13 +302,10 @@ def test_the_report_says_what_was_down_and_its_command_explains_it():
     assert (code, failure["what"]) == (1, first["what"])
 
 
-@pytest.mark.lengthy
 def test_a_check_of_progress_that_is_named_does_not_pass_when_stuck():
     assert fuzz(protocol=NeedsAll, seeds=12, checks=["liveness"]).verdict == "unknown"
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_a_fix_of_safety_need_not_meet_the_added_deadline():
     [bug] = fuzz(protocol=Impatient, seeds=60, drop=0, **FIND).bugs
@@ -339,7 +316,6 @@ def test_a_fix_of_safety_need_not_meet_the_added_deadline():
     assert replay_failure(replace(bug.failure, scenario=fixed)).verdict == "ok"
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("keys", [{"nemesis": "none"}, {"horizon": "5s"}])
 @pytest.mark.filterwarnings("ignore:the preset is changed")
 def test_no_node_stays_down_against_the_keys_of_the_user(keys):
@@ -349,7 +325,6 @@ def test_no_node_stays_down_against_the_keys_of_the_user(keys):
     assert "lasting faults" in " ".join(report.not_tried)
 
 
-@pytest.mark.lengthy
 def test_a_node_that_the_user_keeps_down_gets_the_deadline_too():
     faults = [{"at": "6500ms", "crash": "node-0"}]
     slow = {"requests": 12, "think_min": "3s", "think_max": "3s"}
@@ -372,7 +347,6 @@ class NeedsOne(NeedsAll):
             self.reply(message.request)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("node", ["node-0", "node-1", "node-2"])
 def test_each_single_point_of_failure_is_found_at_once(node):
     report = fuzz(protocol=NeedsOne, seeds=16, params={"needed": node})
@@ -384,7 +358,6 @@ class NeedsFour(NeedsAll):
     nodes_needed = 4
 
 
-@pytest.mark.lengthy
 def test_nodes_needed_may_exceed_the_usual_number_of_nodes():
     protocol = Scenario(protocol=NeedsFour, nodes=5).protocol
     settings = "--protocol", protocol, "--set", "nodes=5", "--set", "requests=2"
@@ -395,7 +368,6 @@ def test_nodes_needed_may_exceed_the_usual_number_of_nodes():
     assert_refuses("nodes_needed", in_process("run", "--protocol", protocol, "--set", "drop=0"))
 
 
-@pytest.mark.lengthy
 def test_the_added_deadline_and_faults_cause_no_warning():
     with warnings.catch_warnings(action="error"):
         fuzz(protocol=MeantToWait, seeds=10)
@@ -419,8 +391,6 @@ def results(document):
     return failures, {key: document[key] for key in keys}
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("protocol", ["volatile-vote", CHAIN])
 def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path):
     search = partial(search_in_a_process, "--protocol", protocol, "--seeds")
@@ -436,7 +406,6 @@ def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path
     assert results(search(seeds, "--jobs", 2)) == results(whole)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("protocol", "preset"), [("multi-paxos", "2009"), (CHAIN, "own")])
 def test_a_folder_of_the_last_release_is_searched_again(protocol, preset, tmp_path):
     words = "--protocol", protocol, "--set", "requests=2", "--out", str(tmp_path), *ALONE, "--seeds"

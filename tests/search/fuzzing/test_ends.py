@@ -46,7 +46,6 @@ def test_a_search_goes_on_until_its_time_is_up_and_can_be_continued(tmp_path):
     assert summary(second) == summary(enough)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_the_limit_ends_shrinking_and_a_later_search_finishes_it(monkeypatch, tmp_path, jobs):
     monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.LAST_SHRINK_S", 0)
@@ -61,7 +60,6 @@ def test_the_limit_ends_shrinking_and_a_later_search_finishes_it(monkeypatch, tm
     assert len(whole.failure.schedule) < len(cut.failure.schedule)
 
 
-@pytest.mark.slow
 def test_a_failure_that_is_not_shrunk_replays_shows_and_shrinks_later(tmp_path):
     arguments = (*BUG, "--seeds", "0:40", "--jobs", "1", "--out", str(tmp_path))
     code, printed, _ = in_process(*arguments, "--no-shrink")
@@ -124,7 +122,6 @@ def files_after(folder, interrupted_in=()):
 BEFORE, DURING = "search.fuzzing.worker.shrink", "search.shrinking.oracle.Oracle.still_fails"
 
 
-@pytest.mark.lengthy
 def test_a_continued_search_leaves_the_files_of_an_uninterrupted_one(tmp_path):
     whole, folder = files_after(tmp_path / "whole"), tmp_path / "cut"
     for functions in [BEFORE], [DURING, "report.page.page.save_page"], [DURING]:
@@ -135,7 +132,6 @@ def test_a_continued_search_leaves_the_files_of_an_uninterrupted_one(tmp_path):
     assert files_after(folder) == whole
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("change", ["edit the test", "copy the test", "start anew"])
 def test_a_continued_search_deletes_only_what_it_has_written(tmp_path, change):
     kept = files_after(tmp_path, [DURING])

@@ -38,7 +38,6 @@ def test_counts_verdicts_and_behaviours(monkeypatch: pytest.MonkeyPatch) -> None
         assert found.verdict == verdict, unknown
 
 
-@pytest.mark.lengthy
 def test_a_bug_is_reported_once_and_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     report = fuzz_with(FakeStrategy({20: "agreement", 50: "agreement"}), monkeypatch)
 
@@ -69,7 +68,6 @@ def test_a_failure_that_does_not_replay_is_reported_apart(monkeypatch: pytest.Mo
     assert report.verdict == "unknown"
 
 
-@pytest.mark.slow
 def test_few_failures_are_shrunk_if_every_seed_has_the_same_bug(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -154,7 +152,6 @@ def test_the_schedule_is_saved_with_a_failure_as_a_strategy_may_learn(
     assert learner.tried == list(range(20))  # no seed was run again to get its schedule
 
 
-@pytest.mark.slow
 def test_two_processes_report_the_same_as_one() -> None:
     one, two = (
         fuzz(BROKEN, range(500), strategy="random-delays", checks=CHECKS, jobs=jobs, max_failures=1)
@@ -166,7 +163,6 @@ def test_two_processes_report_the_same_as_one() -> None:
     assert one.schedules < 50
 
 
-@pytest.mark.lengthy
 def test_the_death_of_a_worker_process_is_reported() -> None:
     parent = os.getpid()
 

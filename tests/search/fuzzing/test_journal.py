@@ -60,8 +60,6 @@ def test_a_finished_run_is_reported_without_running_anything(
     assert (tmp_path / "found" / JOURNAL).read_bytes() == content
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_continues_from_a_journal_that_is_cut_off_anywhere(
     run: Callable[..., FuzzReport], tmp_path: Path
 ) -> None:
@@ -108,7 +106,6 @@ def test_a_failure_is_saved_again_if_its_file_is_gone(
     assert lost.read_bytes() == content
 
 
-@pytest.mark.lengthy
 def test_continues_after_it_was_killed_during_any_system_call(
     run: Callable[..., FuzzReport], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -167,7 +164,6 @@ if __name__ == "__main__":
 """
 
 
-@pytest.mark.slow
 def test_continues_after_sigkill(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Its worker processes end too: otherwise, `subprocess.run` would wait for their output."""
     monkeypatch.undo()
@@ -184,7 +180,6 @@ def test_continues_after_sigkill(monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     assert summary(continued) == summary(fuzz(BROKEN, range(60), folder=tmp_path / "whole", **keys))
 
 
-@pytest.mark.lengthy
 def test_a_damaged_journal_is_rejected_with_the_line_and_the_reason(
     run: Callable[..., FuzzReport], tmp_path: Path
 ) -> None:
@@ -215,7 +210,6 @@ def test_a_damaged_journal_is_rejected_with_the_line_and_the_reason(
 
 @fuzzed_a_little
 @given(st.data())
-@pytest.mark.lengthy
 def test_a_journal_with_random_damage_is_read_or_rejected(data: st.DataObject) -> None:
     content = _whole_journal()
     with TemporaryDirectory() as name, pytest.MonkeyPatch.context() as patch:

@@ -21,8 +21,6 @@ COMMAND = (
 MOMENTS = sized(ci=5, full=20)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_no_failure_that_was_told_is_lost(tmp_path: Path) -> None:
     moments = random.Random(20)  # noqa: S311 - for times, not for secrets
     told: set[str] = set()
@@ -58,7 +56,6 @@ runpy.run_module("paxos_des", run_name="__main__")
 """
 
 
-@pytest.mark.lengthy
 def test_a_kill_while_shrinking_leaves_the_best_result(tmp_path):
     def size_when_killed(*words):
         command = (sys.executable, "-c", KILLED_AT_A_SMALL_RESULT, *words)
@@ -78,7 +75,6 @@ def test_a_kill_while_shrinking_leaves_the_best_result(tmp_path):
     assert ["unfinished" in one.name for one in tmp_path.glob("*.json")] == [False]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("events", "is_cut_short"), [(300, True), (10**6, False)])
 def test_the_report_says_if_shrinking_was_cut_short(monkeypatch, events, is_cut_short):
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.EVENTS_MAX", events)

@@ -54,8 +54,6 @@ def some_scripts(count=20, **keys):
     return list(map(scripts_with(**keys).draw, range(count)))
 
 
-@pytest.mark.lengthy
-@pytest.mark.deep
 @pytest.mark.parametrize("key", VALUES)
 def test_any_keys_stay_and_correct_paxos_passes_with_them(key):
     random, runs = Random(key), 0  # noqa: S311 - a sample
@@ -142,7 +140,6 @@ def test_scripts_lose_the_types_of_message_that_a_variant_uses():
     assert OfAnotherVariant.__name__ not in lost
 
 
-@pytest.mark.lengthy
 def test_rounds_get_about_half_of_the_events():
     scenario = Unnamed(None, {}).scenario()
     strategy = default_strategy(scenario, checks_of(scenario))
@@ -169,7 +166,6 @@ class RefusesOnce(RefusesRarely):
     quiet_s = 10**6
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("correct", "twin", "check"),
     [

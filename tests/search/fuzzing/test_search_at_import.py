@@ -3,8 +3,6 @@
 import subprocess
 import sys
 
-import pytest
-
 MODULE = """
 from pathlib import Path
 from paxos_des import Node, Scenario
@@ -23,7 +21,6 @@ if Path("log").read_text().count("import") < 4:  # a chain must not go on for ev
 """
 
 
-@pytest.mark.lengthy
 def test_the_process_that_repeats_runs_starts_no_search(tmp_path):
     (tmp_path / "searching.py").write_text(MODULE)
 

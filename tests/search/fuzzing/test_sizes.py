@@ -49,7 +49,6 @@ class Several(Node):
     cluster_sizes = (2, 4, 5)
 
 
-@pytest.mark.lengthy
 def test_a_violation_with_five_nodes_is_in_the_first_line_and_its_command_ends_with_it():
     write()
 
@@ -65,7 +64,6 @@ def test_a_violation_with_five_nodes_is_in_the_first_line_and_its_command_ends_w
     assert again["failures"][0]["what"] == five["what"]
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(("sizes", "code"), [("(3,)", 0), ("3", 0), ("(3, 5)", 1)])
 def test_declared_sizes_end_the_further_runs_and_count(sizes, code):
     write(f"    cluster_sizes = {sizes}\n")
@@ -76,7 +74,6 @@ def test_declared_sizes_end_the_further_runs_and_count(sizes, code):
     assert json.loads(said[1])["five_nodes"] is None
 
 
-@pytest.mark.lengthy
 def test_further_runs_change_no_schedule_and_take_a_small_share():
     with_five, without = (
         fuzz(protocol=Echo, seeds=60, **FEW, **more) for more in ({}, {"nodes": 3})
@@ -88,12 +85,10 @@ def test_further_runs_change_no_schedule_and_take_a_small_share():
     assert without.cluster == "3 nodes"
 
 
-@pytest.mark.lengthy
 def test_faults_of_the_user_are_not_tried_with_five_nodes():
     assert fuzz(protocol=Echo, seeds=20, failed_nodes=2, **FEW).cluster == "3 nodes"
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("keys", "cluster"),
     [
@@ -116,7 +111,6 @@ def test_the_command_of_a_bug_repeats_it_with_the_declared_size():
     assert in_process(*shlex.split(found["failures"][0]["command"])[1:])[0] == 1
 
 
-@pytest.mark.lengthy
 def test_the_result_does_not_depend_on_where_a_search_was_continued():
     write()
     whole = fuzz(protocol="mine.py", seeds=40, **FEW)
@@ -195,7 +189,6 @@ def test_a_run_with_a_size_that_the_class_rules_out_names_the_key(protocol, key,
     assert not recwarn
 
 
-@pytest.mark.lengthy
 def test_a_sweep_warns_of_such_a_size_once():
     write("    cluster_sizes = (5,)\n")
 

@@ -108,7 +108,6 @@ def with_protocol(failure, kind):
     return replace(failure, scenario=failure.scenario.replace(protocol=kind), original=original)
 
 
-@pytest.mark.slow
 def test_a_search_counts_the_schedules_that_reach_a_mark(tmp_path):
     scenario, keys = small(Cache), {"strategy": "random-delays", "folder": tmp_path}
     hits = [bool(simulate(scenario, seed=seed).reached) for seed in range(20)]
@@ -119,14 +118,12 @@ def test_a_search_counts_the_schedules_that_reach_a_mark(tmp_path):
     assert 0 < sum(hits) < 20
 
 
-@pytest.mark.slow
 def test_marks_do_not_depend_on_the_number_of_processes():
     alone, shared = (fuzz(small(Cache), range(60), jobs=jobs).reached for jobs in (1, 2))
 
     assert alone == shared != {}
 
 
-@pytest.mark.slow
 def test_a_required_mark_that_is_never_reached_is_unknown_unless_there_is_a_bug():
     command = ("fuzz", "--seeds", "0:20", "--jobs", "1", "--no-shrink", "--protocol")
     code, printed, _ = in_process(*command, f"{__file__}:Typo")
@@ -137,7 +134,6 @@ def test_a_required_mark_that_is_never_reached_is_unknown_unless_there_is_a_bug(
     assert (found["verdict"], found["never_reached"]) == ("violated", ["flushed severall"])
 
 
-@pytest.mark.lengthy
 def test_hypothesis_warns_of_a_required_mark_that_no_run_reached():
     def try_runs(kind):
         settings(max_examples=10, database=None, derandomize=True)(
@@ -166,7 +162,6 @@ def test_marks_and_chances_change_nothing_else():
     assert simulate(small(Marked), schedule=[]).reached == {"tails": 6}
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", [Cache, Hosted])
 def test_chances_replay_from_a_schedule(kind):
     run = simulate(small(kind, requests=20), seed=2)
@@ -175,8 +170,6 @@ def test_chances_replay_from_a_schedule(kind):
     assert again.reached == run.reached != {}
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_failure_shrinks_to_the_chance_that_it_needs_and_passes_with_its_fix():
     (bug,) = fuzz(small(FlushesOne, nodes=3, requests=20), range(20), max_failures=1).bugs
@@ -190,8 +183,6 @@ def test_a_failure_shrinks_to_the_chance_that_it_needs_and_passes_with_its_fix()
     assert simulate(never, schedule=failure.schedule).first_violation is None
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_stall_names_its_chance_and_its_fix_may_rely_on_another_one():
     seeds, deadline = range(30), {"liveness_deadline": "3s", "horizon": "60s"}

@@ -7,7 +7,6 @@ from functools import cache
 from itertools import count, islice
 from pathlib import Path
 
-import pytest
 from sizes import sized
 
 from paxos_des.cluster.run import simulate
@@ -46,7 +45,6 @@ def is_minimal(failure: Failure, core: Core) -> bool:
     return violates(failure, core) and not any(violates(failure, events) for events in fewer)
 
 
-@pytest.mark.lengthy
 def test_a_core_has_the_smallest_known_size_and_no_event_can_be_removed() -> None:
     for check, size in SIZES.items():
         for place, failure in enumerate(failures(check, 4)):
@@ -210,8 +208,6 @@ def test_a_script_skips_events_that_cannot_happen() -> None:
     assert script.next_event([EnabledEvent(1, "timer", "a", "", None, -1)] * 0, frozenset()) is None
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 def test_nearly_all_failing_seeds_have_the_smallest_core() -> None:
     seeds = sized(ci=20, full=200)
     for check, size in SIZES.items():

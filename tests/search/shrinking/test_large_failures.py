@@ -26,7 +26,6 @@ def raft_failure(mistake, seed):
     return Failure.of(run.scenario, run.schedule, run.first_violation.check)
 
 
-@pytest.mark.slow
 def test_aligned_cuts_shrink_the_run_that_was_found():
     oracle = Oracle(raft_failure("StaleTruncation", 1))
     large = cut_run(oracle, replace_nemesis(oracle, oracle.best))
@@ -37,7 +36,6 @@ def test_aligned_cuts_shrink_the_run_that_was_found():
     assert len(small.schedule) <= 12
 
 
-@pytest.mark.slow
 def test_a_failure_of_raft_gets_few_overrides_and_a_causal_core():
     shrunk = shrink(raft_failure("ForgottenVote", 249))
     small, passes = shrunk.failure, shrunk.statistics.values()
@@ -50,7 +48,6 @@ def test_a_failure_of_raft_gets_few_overrides_and_a_causal_core():
     assert sum(one.removed for one in passes) == shrunk.before - len(small.schedule)
 
 
-@pytest.mark.lengthy
 def test_shrinking_ends_when_its_runs_have_had_so_many_events():
     shrunk = shrink(raft_failure("StaleTruncation", 1), events_max=2_000)
 
@@ -113,8 +110,6 @@ def crash(at, duration="5ms"):
     return {"at": at, "crash": "node-0", "duration": duration}
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("transport", ["datagram", "ordered"])
 def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(transport):
@@ -159,7 +154,6 @@ class RaisingAfterAHop(Raising):
         raise KeyError(sender, message)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", [Raising, RaisingAfterAHop])
 @pytest.mark.parametrize("seed", range(4))
 def test_overrides_do_not_stay_only_to_let_the_violation_come_sooner(protocol, seed):
@@ -231,7 +225,6 @@ class Overflowing(Node):
         self.reply(request)
 
 
-@pytest.mark.lengthy
 def test_a_bug_that_depends_on_hundreds_of_events_gets_no_core():
     scenario = Scenario(protocol=Overflowing, nodes=1, requests=300, max_in_flight=1)
     shrunk = shrink(Failure.of(scenario, (), "no-exceptions"))
@@ -241,7 +234,6 @@ def test_a_bug_that_depends_on_hundreds_of_events_gets_no_core():
 
 
 @pytest.mark.parametrize(("untold_s", "limits"), [(0, {"events_max": 10**6}), (1e9, {})])
-@pytest.mark.lengthy
 def test_a_smaller_scenario_is_told_before_the_end(monkeypatch, untold_s, limits):
     monkeypatch.setattr("paxos_des.search.shrinking.shrink.UNTOLD_S", untold_s)
     monkeypatch.setattr("paxos_des.search.shrinking.shrink.process_time", lambda: 0)
@@ -253,7 +245,6 @@ def test_a_smaller_scenario_is_told_before_the_end(monkeypatch, untold_s, limits
     assert small.failure.scenario.requests < 40
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("cutter", [Aligner, ScriptCutter])
 def test_a_fault_of_the_scenario_moves_when_a_period_before_it_is_cut(cutter):
     scenario = COUNTING.replace(protocol=VolatileCounter, requests=20, faults=[crash("300ms")])
@@ -275,7 +266,6 @@ def test_faults_that_destroy_data_keep_their_distance(cutter):
     assert small.scenario.faults == oracle.failure.scenario.faults
 
 
-@pytest.mark.lengthy
 def test_a_deadline_does_not_keep_the_run_of_another_check_long():
     scenario = COUNTING.replace(
         protocol=VolatileCounter, faults=[crash("100ms")], liveness_deadline="10s"
@@ -284,7 +274,6 @@ def test_a_deadline_does_not_keep_the_run_of_another_check_long():
     assert shrink(failure_of(scenario), runs_max=2).failure.scenario.horizon_us <= 500_000
 
 
-@pytest.mark.lengthy
 def test_faults_of_the_schedule_replace_random_failures():
     outages = [{"node": "node-0", "time_to_failure": "exponential 50ms", "time_to_repair": "5ms"}]
     scenario = COUNTING.replace(
@@ -320,8 +309,6 @@ class DeafAfterTwoRestarts(Sleeper):
             super().on_request(request)
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_long_stall_is_shrunk_with_a_short_deadline_but_misses_the_whole_one():
     scenario = COUNTING.replace(

@@ -60,7 +60,6 @@ def swapped(tmp_path, monkeypatch):
     return tmp_path / "failure.json"
 
 
-@pytest.mark.lengthy
 def test_a_replay_passes_only_if_the_schedule_that_was_found_does(swapped):
     TwoBugs.wrong = (7,)
     with pytest.raises(AssertionError, match="by the schedule that was found"):
@@ -72,7 +71,6 @@ def test_a_replay_passes_only_if_the_schedule_that_was_found_does(swapped):
     assert_fixed(swapped)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("end", [0, 40, -4])
 def test_a_damaged_original_is_refused(swapped, end):
     document = json.loads(swapped.read_text())

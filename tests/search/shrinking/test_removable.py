@@ -4,7 +4,6 @@ from dataclasses import replace
 from functools import cache
 from itertools import count
 
-import pytest
 from failures import removable
 
 from paxos_des.cluster.run import simulate
@@ -69,7 +68,6 @@ def test_faults_without_effect_are_removed_together() -> None:
     assert oracle.runs == 2
 
 
-@pytest.mark.slow
 def test_failures_among_many_crashes_are_shrunk_to_one_minimal_ones() -> None:
     for name in ("volatile-vote", "volatile-promise", "answers-before-fsync"):
         shrunk = shrink(failure_among_crashes(name), runs_max=2_000)

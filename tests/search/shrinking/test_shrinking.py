@@ -97,7 +97,6 @@ def shrunk(case: str) -> Shrunk:
     return shrink(first_failure(case))
 
 
-@pytest.mark.slow
 def test_no_smaller_failure_violates_the_same_check() -> None:
     """Neither without an override, nor with a simpler one, nor in a smaller scenario."""
     for case in CASES:
@@ -123,7 +122,6 @@ def test_no_smaller_failure_violates_the_same_check() -> None:
                     assert not violated_by(*smaller, check), (case, way)
 
 
-@pytest.mark.lengthy
 def test_a_duel_shrinks_to_the_events_that_two_ballots_need() -> None:
     """Each ballot needs a request, 2 Prepares, 2 Promises and 2 Accepts. To violate agreement, each
     leader also receives 2 Accepteds.
@@ -139,7 +137,6 @@ def test_a_duel_shrinks_to_the_events_that_two_ballots_need() -> None:
     assert len(shrunk("a promise ignored").failure.core or ()) == 18
 
 
-@pytest.mark.lengthy
 def test_a_long_run_is_replaced_by_a_short_one() -> None:
     mutant = MUTANTS["old-quorum-dropped-early"]
     schedule = simulate(mutant.scenario, seed=2, checks=(mutant.check,)).schedule
@@ -162,7 +159,6 @@ def test_the_search_starts_again_from_other_failures() -> None:
     assert shrink(failure).failure.schedule == ()
 
 
-@pytest.mark.lengthy
 def test_faults_of_the_schedule_replace_the_nemesis() -> None:
     failure = shrunk("a nemesis").failure
 
@@ -170,7 +166,6 @@ def test_faults_of_the_schedule_replace_the_nemesis() -> None:
     assert any(override.key.kind == "fault" for override in failure.schedule)
 
 
-@pytest.mark.lengthy
 def test_failures_of_one_bug_have_the_same_signature() -> None:
     scenario, check, _ = CASES["a promise ignored"]
     runs = (simulate(scenario, seed=seed, checks=(check,)) for seed in range(8, 60))
@@ -221,7 +216,6 @@ def test_a_schedule_without_a_violation_is_rejected() -> None:
         shrink(right)
 
 
-@pytest.mark.lengthy
 def test_shrinking_again_changes_nothing() -> None:
     once = shrunk("a promise ignored").failure
 
@@ -231,7 +225,6 @@ def test_shrinking_again_changes_nothing() -> None:
     assert again.is_minimal
 
 
-@pytest.mark.lengthy
 def test_a_result_that_is_cut_short_says_so_until_it_is_shrunk_to_the_end() -> None:
     cut = shrink(first_failure("a promise ignored"), runs_max=8).failure
 
@@ -239,7 +232,6 @@ def test_a_result_that_is_cut_short_says_so_until_it_is_shrunk_to_the_end() -> N
     assert "cut short" not in failure_page(shrink(cut).failure)
 
 
-@pytest.mark.lengthy
 def test_the_search_for_the_core_is_within_the_budget() -> None:
     whole = shrunk("a promise ignored")
     before_core = whole.runs - whole.statistics["causal core"].runs
@@ -252,7 +244,6 @@ def test_the_search_for_the_core_is_within_the_budget() -> None:
         assert bool(cut.failure.core) == bool(runs)
 
 
-@pytest.mark.lengthy
 def test_a_long_run_of_paxos_is_replaced_by_one_in_which_all_leaders_compete() -> None:
     scenario = Scenario.named("everything").replace(protocol="ignores-reported-votes")
     runs = (simulate(scenario, seed=seed, checks=("proposals",)) for seed in range(50))

@@ -24,7 +24,6 @@ def stall_of(protocol, seed):
     return with_default_seed(Failure.of(scenario, run.schedule, "liveness", {"seed": seed}))
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(("protocol", "seed"), [(AcknowledgesOnce, 2), (NeverCatchesUp, 4)])
 def test_a_stall_that_hardly_any_cut_keeps_is_found_again_in_a_short_run(protocol, seed):
@@ -35,7 +34,6 @@ def test_a_stall_that_hardly_any_cut_keeps_is_found_again_in_a_short_run(protoco
     assert_needs_its_bug(shrunk.failure, Replica)
 
 
-@pytest.mark.lengthy
 def test_a_gain_with_a_short_deadline_is_told_while_shrinking_goes_on():
     failure, runs, told = stall_of(AcknowledgesOnce, 2), [], []
 
@@ -51,7 +49,6 @@ def test_a_gain_with_a_short_deadline_is_told_while_shrinking_goes_on():
     assert shrunk.runs <= 90
 
 
-@pytest.mark.lengthy
 def test_a_gain_with_a_short_deadline_is_kept_when_the_budget_ends():
     shrunk = shrink(stall_of(AcknowledgesOnce, 2), runs_max=15)
 
@@ -64,7 +61,6 @@ class NeverCounts(Replica):
         pass
 
 
-@pytest.mark.lengthy
 def test_a_cluster_that_never_answers_loses_all_its_faults_in_few_runs():
     assert shrink(stall_of(NeverCounts, 0), runs_max=40).failure.schedule == ()
 

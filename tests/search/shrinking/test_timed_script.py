@@ -65,7 +65,6 @@ def test_a_script_repeats_the_run_from_which_it_was_recorded(protocol, seed, dro
     assert events_of(again) == events_of(recorded)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 @pytest.mark.parametrize(("seed", "drop"), [(0, 0.1), (1, 0), (2, 0.1)])
 def test_any_part_of_a_script_is_the_run_of_a_possible_schedule(protocol, seed, drop):
@@ -124,7 +123,6 @@ def busy_failure(seed):
     return Failure.of(scenario, run.schedule, "linearizability")
 
 
-@pytest.mark.slow
 def test_cuts_of_its_script_make_a_busy_run_short():
     oracle = Oracle(busy_failure(23))
     large = replace_nemesis(oracle, oracle.best)

@@ -14,7 +14,7 @@ from paxos_des.search.failures import Failure
 RIGHT = "multi-paxos"
 
 
-@pytest.mark.lengthy
+@pytest.mark.smoke
 def test_schedules_that_failed_once_break_no_check() -> None:
     paths = sorted(Path(__file__).parent.glob("*.json"))
     failures = {path.name: Failure.load(path) for path in paths}

@@ -53,8 +53,6 @@ class FailsOverwritten(Quiet):
 ONCE = OWN.replace(protocol=Quiet, nodes=5, client_retries="off")
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize("retries", ["on", "off"])
 def test_at_most_a_twentieth_of_the_schedules_answer_nothing(retries):
     report = fuzz(ONCE.replace(client_retries=retries), sized(ci=40, full=1_000))
@@ -63,7 +61,6 @@ def test_at_most_a_twentieth_of_the_schedules_answer_nothing(retries):
     assert report.unknown <= report.schedules / 20
 
 
-@pytest.mark.lengthy
 def test_a_node_is_often_cut_off_with_the_one_before_it():
     search, with_rival = StepFaults(ONCE, CHECKS), []
     for seed in range(60):
@@ -74,7 +71,6 @@ def test_a_node_is_often_cut_off_with_the_one_before_it():
     assert sum(with_rival) > len(with_rival) / 4  # by chance, it is an eighth
 
 
-@pytest.mark.lengthy
 def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
     assert "arrivals" in varied_keys(ONCE, "coverage-guided")
     assert "arrivals" not in varied_keys(ONCE.replace(arrivals="closed"), "coverage-guided")
@@ -82,8 +78,6 @@ def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
     assert {search.try_short(one).scenario.request_timeout_us for one in range(4)} == {200_000}
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize(
     ("correct", "bug"),
     [(ONCE, FailsOverwritten), (OWN.replace(protocol=f"{VR}:Replica"), f"{VR}:PaperRecovery")],

@@ -159,7 +159,6 @@ def test_a_run_leaves_no_garbage():
         assert gc.collect() == 0
 
 
-@pytest.mark.lengthy
 def test_a_reader_that_does_not_wait_is_found_and_its_twin_passes():
     search = LateMessages(OWN.replace(protocol=HastyReader), CHECKS)
     found = next(one for one in map(search.attempt, range(300)) if one.violation)

@@ -132,7 +132,6 @@ class PreAcceptsAgain(EPaxos):
         super().on_question(sender, asked)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "twin", "keys"),
     [

@@ -49,7 +49,6 @@ def test_only_kinds_of_the_nemesis_begin_at_steps():
     assert not step_kinds(Scenario.named("duel"))
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("kinds", [("partition",), ("cut", "hold"), ("crash", "pause", "fail")])
 def test_a_nemesis_of_the_user_keeps_its_kinds_period_durations_and_rate(kinds):
     shorts = short_runs(paxos(*kinds), 12)
@@ -61,7 +60,6 @@ def test_a_nemesis_of_the_user_keeps_its_kinds_period_durations_and_rate(kinds):
         assert len(set(intervals)) == len(intervals)
 
 
-@pytest.mark.lengthy
 def test_the_heartbeat_of_a_single_leader_goes_to_nobody_and_is_no_step():
     scenario = paxos("cut", leaders=1, requests=6, heartbeat_interval="15ms")
 
@@ -89,14 +87,12 @@ def test_keys_of_the_user_are_not_varied():
         assert (found.requests, found.drop, found.think_max_us) == (7, 0.02, 20_000)
 
 
-@pytest.mark.lengthy
 def test_one_node_is_stopped_at_a_time_also_with_second_faults():
     found = [spans(short, ("crash", "pause")) for short in short_runs(RAFT, 80)]
     assert sum(map(len, found)) > 40
     assert all(end < start for some in found for (_, end), (start, _) in pairwise(some))
 
 
-@pytest.mark.lengthy
 def test_no_voter_stops_if_the_bound_is_used_up():
     scenario = paxos("crash", "pause", acceptors=3, failed_acceptors=1)
     stopped = {fault_of(one).nodes[0] for it in short_runs(scenario, 12) for one in it.faults}
@@ -110,7 +106,6 @@ def test_faults_begin_also_if_the_nemesis_starts_after_the_last_answer():
     assert any(short.faults for short in shorts)
 
 
-@pytest.mark.lengthy
 @pytest.mark.parametrize("delay", ["1ms", "exponential 2ms"])
 def test_the_faults_as_overrides_give_the_same_run_with_the_nemesis(delay):
     scenario = paxos("partition", "crash", "pause", delay=delay, liveness_deadline="5s")
@@ -128,7 +123,6 @@ def first_failure(scenario, seeds):
     return next(one for one in map(search.attempt, range(seeds)) if one.violation)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "twin", "nodes"),
     [
@@ -144,8 +138,6 @@ def test_bugs_behind_long_timeouts_are_found_and_their_twins_pass(bug, twin, nod
     assert simulate(fixed, schedule=found.schedule()).verdict == "ok"
 
 
-@pytest.mark.slow
-@pytest.mark.deep
 @pytest.mark.parametrize(
     ("protocol", "nodes"), [(long_timeouts.Leased, 3), (long_timeouts.Removing, 5)]
 )
@@ -155,7 +147,6 @@ def test_correct_protocols_with_long_timeouts_pass_a_search(protocol, nodes):
     assert not fuzz(OWN.replace(protocol=protocol, nodes=nodes), seeds).bugs
 
 
-@pytest.mark.lengthy
 def test_the_default_search_finds_a_bug_at_steps_and_its_twin_passes():
     (bug,) = fuzz(OLD_TERM, range(200), max_failures=1, shrink=False).bugs
     failure = bug.as_found
@@ -165,7 +156,6 @@ def test_the_default_search_finds_a_bug_at_steps_and_its_twin_passes():
     assert simulate(fixed, schedule=failure.schedule).verdict == "ok"
 
 
-@pytest.mark.slow
 def test_shrinking_finds_a_shorter_run_with_faults_at_the_same_steps():
     search = StepFaults(OLD_TERM, CHECKS)
     found = next(it for it in map(search.attempt, range(300)) if it.violation and it.steps > 400)
@@ -184,7 +174,6 @@ def test_an_example_that_passes_has_the_scenario_of_the_test():
     assert not any(one.overrides for one in examples)
 
 
-@pytest.mark.slow
 def test_hypothesis_finds_a_bug_at_steps_and_its_twin_passes():
     failing = []
 

@@ -20,8 +20,7 @@ LEASES = Scenario.named("everything").replace(requests=6)
 
 
 @pytest.mark.parametrize("name", ["coverage-guided", "pct"])
-@pytest.mark.parametrize("scenario", [OWN, pytest.param(LEASES, marks=pytest.mark.slow)])
-@pytest.mark.lengthy
+@pytest.mark.parametrize("scenario", [OWN, LEASES])
 def test_each_run_replays_from_its_schedule(name, scenario):
     for attempt in map(make_strategy(name, scenario, CHECKS).attempt, range(10)):
         behaviour = TraceSignature()
@@ -54,7 +53,6 @@ def test_messages_to_one_node_are_slow_and_within_the_range():
     assert 16_000 <= min(slow) <= max(slow) <= 17_000
 
 
-@pytest.mark.slow
 def test_pct_finds_a_stale_read_and_claims_no_bound():
     scenario = OWN.replace(protocol=FastRegister, requests=9)
     report = fuzz(scenario, range(100), strategy="pct", max_failures=1)

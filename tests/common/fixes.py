@@ -113,7 +113,9 @@ def fixed(failure, twin):
 
 
 def assert_needs_its_bug(failure, twin):
-    assert_explained(failure.replay("trace"))
+    """Return the explanation of the failure."""
+    told = assert_explained(failure.replay("trace"))
     with_bug, with_twin = replay_failure(failure), replay_failure(fixed(failure, twin))
     assert with_bug.verdict == "violated", with_bug.reason
     assert with_twin.verdict == "ok", with_twin.reason
+    return told

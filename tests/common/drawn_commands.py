@@ -29,11 +29,9 @@ CIRCUMSTANCES = (
 )
 
 
-def draws(quick):
-    """Run a test with so many seeds as `number`, and with more under `make lengthy`."""
-    marks = pytest.mark.lengthy, pytest.mark.deep
-    more = (pytest.param(one, marks=marks) for one in range(quick, sized(ci=12, full=200)))
-    return pytest.mark.parametrize("number", [*range(quick), *more])
+def draws(ci=12):
+    """Run a test with several seeds as `number`."""
+    return pytest.mark.parametrize("number", range(sized(ci=ci, full=200)))
 
 
 def draw_scenario(number):

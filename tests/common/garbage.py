@@ -17,11 +17,20 @@ def garbage_of(scenario: Scenario, record: Recording = "digest") -> int:
 
 
 @contextmanager
-def only_new_garbage():
+def no_collections():
     gc.disable()
-    gc.freeze()  # what was there before is not looked at, which would take most of the time
     try:
         yield
     finally:
-        gc.unfreeze()
         gc.enable()
+
+
+@contextmanager
+def only_new_garbage():
+    """Don't run a `Program` in this block: hosting cannot find frozen objects."""
+    with no_collections():
+        gc.freeze()  # what was there before is not looked at, which would take most of the time
+        try:
+            yield
+        finally:
+            gc.unfreeze()

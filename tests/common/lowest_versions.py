@@ -1,11 +1,11 @@
-"""Prints the lower bounds of pyproject.toml as constraints, for `make platforms`."""
+"""Prints the lower bounds of pyproject.toml as constraints, for `make oldest`."""
 
 import re
 import sys
 import tomllib
 from pathlib import Path
 
-PYPROJECT = Path(__file__).parents[1] / "pyproject.toml"
+PYPROJECT = Path(__file__).parents[2] / "pyproject.toml"
 
 
 def lowest_versions():

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from paxos_des.cli.main import main
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 CODES = {0, 1, 2, 3}
 Said = tuple[int, str, str]
 

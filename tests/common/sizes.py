@@ -1,0 +1,15 @@
+"""Two sizes for a long test: CI runs the small one, and `make nightly` the full one."""
+
+import os
+
+import pytest
+
+
+def sized(*, ci, full):
+    """Return `full` if the variable FULL_SIZE is 1, and else `ci`."""
+    return full if os.environ.get("FULL_SIZE") == "1" else ci
+
+
+def seeds(full):
+    """Run a test with this many values of `seed`; in CI, with at most 10."""
+    return pytest.mark.parametrize("seed", range(sized(ci=min(10, full), full=full)))
