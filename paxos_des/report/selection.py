@@ -66,7 +66,8 @@ def select_first_events(
 ) -> list[TimelineEvent | str]:
     """Return what `select_events` shows of a run without a violation, without keeping all events.
 
-    Progress is never folded. After `lines_max` such events, only faults are left to show.
+    Progress is never folded. After `lines_max` such events, only faults are left to show, and the
+    events between them are counted but not described.
     """
     first, progress = [], 0
     for event in events:

@@ -15,7 +15,7 @@ from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRe
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.recorder import Recorder
 from paxos_des.report.story.story import Story
-from paxos_des.report.timeline import SENDS
+from paxos_des.report.timeline import FAULTS, SENDS
 from paxos_des.report.value_text import words_of_violation
 from paxos_des.report.view import view_of
 from paxos_des.report.wording import Entry
@@ -69,8 +69,19 @@ def outline_of(run: Run) -> Story:
     view = view_of(run.scenario)
     recorder = Recorder(has_all_checks=False)
     recorder.narrator = Narrator(run.scenario)
-    entries = filter(_is_in_outline, run.trace)
-    return Story(run, recorder, view.wording, view.reader, entries=entries)
+    return Story(run, recorder, view.wording, view.reader, entries=_outline(run))
+
+
+def _outline(run: Run) -> Iterator[Entry]:
+    fault_us = None  # the time of a fault whose row can still get effects
+    for entry in run.trace:
+        if entry["event"] in FAULTS:
+            fault_us = entry["time_us"]
+        if _is_in_outline(entry):
+            yield entry
+        elif entry["time_us"] == fault_us and entry["event"] not in SENDS:
+            # A message ends that row. Its content is not kept, so a timer stands in for it.
+            yield {**entry, "event": "timer", "timer": ""} if "message_id" in entry else entry
 
 
 def _is_in_outline(entry: Entry) -> bool:

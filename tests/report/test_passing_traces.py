@@ -14,7 +14,17 @@ from paxos_des.report.telling import outline_of
 from paxos_des.report.timeline import timeline
 from paxos_des.report.view import view_of
 
-PRESETS = ["duel", "2009", "lossy", "crashes", "partitions", "disk-faults", "everything", "own"]
+PRESETS = [
+    "duel",
+    "2009",
+    "lossy",
+    "crashes",
+    "partitions",
+    "disk-faults",
+    "everything",
+    "own",
+    "reconfigure",
+]
 
 
 @pytest.fixture(params=[(name, seed) for name in PRESETS for seed in (1, 2)], ids=str)

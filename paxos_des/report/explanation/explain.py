@@ -75,7 +75,8 @@ class Explanation:
 def _first_active_node(story: Story) -> str | None:
     if calls := story.recorder.calls:
         return next((call.node for call in calls if not call.is_of_client), None)
-    stopped = {row.node for row in story.rows if row.mark == "!" and not row.at_us}
+    at_start = (entry for entry in story.entries if not entry["time_us"])
+    stopped = {entry["node"] for entry in at_start if entry["event"] in ("fail", "crash", "pause")}
     return next((node for node in story.run.scenario.roles.servers if node not in stopped), None)
 
 
