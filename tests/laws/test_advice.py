@@ -188,7 +188,7 @@ def searches_advised(command, sentence):
         yield default
     if preset := re.search(r"fuzz the preset (\w+)", sentence):
         yield default.with_words(preset[1])
-    if keys := re.search("Fuzz without setting (.*)", sentence):
+    if keys := re.search("[Ff]uzz without setting (.*)", sentence):
         yield command.with_keys(dict.fromkeys(re.split(", | and ", keys[1])))
     if "Add a crash without a duration" in sentence:
         yield command.with_keys({"faults": crash_of(command)})
@@ -560,7 +560,7 @@ def test_a_wrong_key_in_a_warning_is_noticed(monkeypatch):
 
 def test_a_wrong_key_in_the_advice_of_a_search_is_noticed(monkeypatch):
     command = Command(("fuzz", "--seeds", "3", "--no-shrink"), {"nemesis": "none", "clients": 2})
-    assert "Fuzz without setting clients and nemesis\n" in command.text
+    assert "fuzz without setting clients and nemesis " in " ".join(command.text.split())
 
     monkeypatch.setattr(untried, "_keys_in_the_way", lambda *_: ["clients"])
 

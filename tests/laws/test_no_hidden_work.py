@@ -36,7 +36,7 @@ def test_advice_after_a_search_of_paxos_generates_no_scenario(keys):
         (sentence,) = report.not_tried
 
     assert not make.called
-    assert ("Fuzz without setting requests, acceptors and failed" in sentence) == bool(keys)
+    assert ("without setting requests, acceptors and failed" in sentence) == bool(keys)
 
 
 @pytest.mark.parametrize(
@@ -159,3 +159,12 @@ def test_hypothesis_still_shrinks_what_is_drawn_beside_a_run(order):
         is_safe()
 
     assert numbers[-1] == 1_000
+
+
+def test_a_short_search_advises_more_seeds_before_it_suspects_a_setting(tmp_path):
+    search = "fuzz --seeds 3 --jobs 1 --set acceptors=3 --out"
+
+    printed = " ".join(in_process(*search.split(), str(tmp_path))[1].split())
+
+    assert "Try more seeds" in printed
+    assert "More seeds may bring some; if not, fuzz without setting acceptors" in printed

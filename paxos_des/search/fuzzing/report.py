@@ -329,7 +329,10 @@ class FuzzReport:
         """
         if self.stuck:
             return False
-        has_better_search = self._untried.has_better_search
+        untried = self._untried
+        has_better_search = (
+            not untried.is_inconclusive(self.schedules) and untried.has_better_search
+        )
         if self.behaviours == 1:  # the schedules may still differ, if nodes learn nothing
             return bool(self.varied) or not has_better_search
         return self.unseen_chance > UNSEEN_MAX and not has_better_search

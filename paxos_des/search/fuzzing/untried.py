@@ -39,6 +39,8 @@ ENOUGH_SCHEDULES = 200
 """More seeds are unlikely to bring a situation that so many have not had."""
 _DRAWS = 24
 """Enough scenarios without contention to allow each of their situations."""
+_RARE = frozenset((RESTARTS, PAUSES, PARTITIONS, LASTING_FAULTS, LEADER_CHANGES))
+"""These need a fault, which many generated scenarios lack."""
 _PROTOCOL_KEYS = ("protocol", "nodes", "params")
 """A protocol may not run without these keys."""
 _LEAVES = 'nemesis.leaves=["crash","isolated","mute"]'
@@ -73,6 +75,11 @@ class Untried:
         self._ruled_out = self._missing
         if not self._is_drawn:
             self._ruled_out = _ruled_out(self._missing, scenario, strategy, is_default=is_default)
+
+    def is_inconclusive(self, schedules: int) -> bool:
+        """Return whether bad luck may explain the missing situations as well as a setting."""
+        are_rare = _RARE.issuperset(self._missing) and "nemesis" not in self._scenario.given_keys
+        return self._is_drawn and are_rare and schedules < ENOUGH_SCHEDULES
 
     @property
     def has_better_search(self) -> bool:
@@ -135,8 +142,9 @@ def _advice_for_drawn(keys: list[str], schedules: int) -> str:
     is_short = schedules < ENOUGH_SCHEDULES
     if not keys:
         return ". More seeds may bring some" if is_short else ""
-    cause = ", because of too few seeds or one of your settings" if is_short else ""
-    return f"{cause}. Fuzz without setting {_listed(keys)}"
+    if is_short:
+        return f". More seeds may bring some; if not, fuzz without setting {_listed(keys)}"
+    return f", probably because of a setting. Fuzz without setting {_listed(keys)}"
 
 
 def _ruled_out(
@@ -189,7 +197,8 @@ def _scenarios_of_search(scenario: Scenario, *, is_default: bool) -> Iterator[Sc
     if is_default and scenario.definition.draws_scenarios:
         fitter = fitter_around(scenario)
         # Some situations need one kind of contention, and the rare kinds come last.
-        options = [*filter(None, reversed(fitter.space[CONTENTION].options)), *[{}] * _DRAWS]
+        kinds = fitter.space[CONTENTION].options if CONTENTION in fitter.space else ()
+        options = [*filter(None, reversed(kinds)), *[{}] * _DRAWS]
         for seed, contention in enumerate(options):
             yield draw_scenario(fitter, seed, contention)
         if scripts := scripts_around(scenario):
