@@ -148,7 +148,7 @@ nightly: extras  ## try millions of schedules (resumable), fuzz the parsers, and
 	@$(BIN)/paxos-des fuzz lossy --seeds 0:200000 --strategy random-delays --jobs 2 --out .cache/nightly/lossy
 	@$(MAKE) --no-print-directory fuzz-parsers deep
 
-deep:
+deep:  ## run every test at full size, for hours
 	@FULL_SIZE=1 $(MAKE) --no-print-directory suite slow browser oldest
 
 bench: .venv/bench.stamp  ## measure what users wait for, beside plain SimPy and musil

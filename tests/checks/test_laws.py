@@ -9,10 +9,11 @@ from checks.story import ACCEPTORS, LEADERS, Story, command
 from paxos_des.checks.check import CheckContext
 from paxos_des.checks.suite import LAWS
 from paxos_des.paxos import Accept, Accepted, Ballot, Promise, Vote
+from paxos_des.paxos.checks.own_roles import OwnRolesSuite
 from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.quorum import Majority
 from paxos_des.paxos.types import Command
-from paxos_des.sim.events import LearnEvent
+from paxos_des.sim.events import LearnEvent, RecoverEvent
 from paxos_des.sim.trace import Trace
 
 A, B = command(0), command(1)
@@ -27,10 +28,10 @@ class Own:
 class Messages(Story):
     """A trace that the laws observe. Acceptors are named by their numbers."""
 
-    def __init__(self, **keys):
+    def __init__(self, suite=CheckSuite, checks=LAWS, **keys):
         self.trace, self.now_us = Trace("nothing"), 0
         context = CheckContext(leaders=LEADERS, has_own_roles=True, **keys)
-        self.suite = CheckSuite(Majority(3), LAWS, context=context)
+        self.suite = suite(Majority(3), checks, context=context)
         self.suite.observe(self.trace.observers)
 
     def propose(self, ballot, value, slot=0):
@@ -119,6 +120,15 @@ def test_a_vote_below_a_promise(run, covered):
         "true-promises": "slot 0: acceptor-0 votes for client-0 #0 put x 0 in ballot (1, 0), but "
         "has promised ballot (1, 1) and reported no vote"
     }
+
+
+def test_votes_that_were_recovered_but_never_sent_choose_a_value():
+    run = Messages(OwnRolesSuite, ("agreement",))
+    run.propose(FIRST, A)
+    for acceptor in ACCEPTORS[:2]:
+        run.trace.add(RecoverEvent, 0, acceptor, (), (Vote(0, FIRST, A),))
+
+    assert 0 in run.suite.votes.chosen
 
 
 def test_a_vote_may_be_sent_after_the_promise_that_reports_it(run):

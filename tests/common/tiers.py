@@ -12,6 +12,9 @@ from itertools import accumulate
 import pytest
 
 BUDGET_S = 0.15
+CORE_BUDGET_S = 0.5
+CORE = ("tests/sim/", "tests/checks/", "tests/paxos/", "tests/sweep/")
+"""A bug in this code gives wrong verdicts or numbers, so its tests get the larger budget."""
 TOLERANCE = 3
 """Times vary with the machine and the order of tests, so only a larger factor is reported."""
 LIST = "tests/slow_tests.txt"
@@ -98,9 +101,10 @@ class Tiers:
                 continue
             costs_s = [by_number.get(number, 0) for number in range(max(by_number) + 1)]
             present = min(self._listed.get(function, len(costs_s)), len(costs_s))
-            fewest = fast_cases(costs_s, BUDGET_S / TOLERANCE)
-            if not fewest <= present <= fast_cases(costs_s, BUDGET_S * TOLERANCE):
-                yield function, fast_cases(costs_s, BUDGET_S), sum(costs_s)
+            budget_s = CORE_BUDGET_S if function.startswith(CORE) else BUDGET_S
+            fewest = fast_cases(costs_s, budget_s / TOLERANCE)
+            if not fewest <= present <= fast_cases(costs_s, budget_s * TOLERANCE):
+                yield function, fast_cases(costs_s, budget_s), sum(costs_s)
 
     def pytest_terminal_summary(self, terminalreporter):
         if self._mode is None or hasattr(terminalreporter.config, "workerinput"):

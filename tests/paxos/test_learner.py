@@ -83,3 +83,11 @@ def test_installing_a_snapshot_forgets_votes_below_it_only() -> None:
 
 def a_learner() -> Learner:
     return Learner(Majority(3))
+
+
+def test_forgets_the_voters_of_a_slot_that_it_is_told():
+    learner = a_learner()
+    learner.on_vote(A, 0, LOW, X)
+
+    assert learner.on_told(0, X)
+    assert learner.voters(0, LOW) == {}

@@ -2,6 +2,7 @@
 
 from typing import Literal
 
+import pytest
 from host import CancelTimer, Send, SetTimer, Traced, Write, calls_of
 from roles import ACCEPTORS, a_leader, broadcasts, command
 
@@ -176,3 +177,21 @@ def primary(*commands: Command, phase1: Literal["per-slot", "stable"] = "per-slo
     for one in commands:
         leader.on_message("client-0", Request(one))
     return leader
+
+
+@pytest.mark.parametrize("lag", [None, 10])
+def test_without_heartbeats_a_primary_catches_up_at_once_only_if_acceptors_can_change(lag):
+    leader = a_leader(
+        initial_primary="leader-1", window=4, heartbeats="off", reconfiguration_lag=lag
+    )
+    leader.follow("leader-1")
+    leader.proposer.discovery = None
+    for slot in range(4):
+        leader.on_message("client-0", Request(command(slot)))
+        ballot = leader.proposer.in_flight[slot].phase.ballot
+        for acceptor in ACCEPTORS[:2]:
+            leader.on_message(acceptor, Promise(ballot, (Vote(slot, NACKED, NOOP),), slot=slot))
+
+    leader.on_timer(RESEND)
+
+    assert (leader.proposer.discovery is None) == (lag is None)

@@ -3,6 +3,7 @@
 from collections import Counter
 from typing import Any
 
+import pytest
 from sizes import sized
 
 from experiments.seeds.run import Outcome, outcome_of, outcomes_of
@@ -103,3 +104,12 @@ def test_variations_are_safe_and_have_every_value_chosen_and_answered() -> None:
         scenario = Scenario(**{"requests": 30, "horizon": "300s", **variation})
         for seed in range(3):
             assert outcome_of(scenario, seed)[:4] == ("ok", 30, 30, True), (variation, seed)
+
+
+@pytest.mark.parametrize("role", ["leaders", "acceptors"])
+def test_all_nodes_of_a_role_may_fail_but_no_more(role):
+    key = f"failed_{role}"
+
+    assert getattr(Scenario(**{role: 3, key: 3}), key) == 3
+    with pytest.raises(ValueError, match="0 to 3"):
+        Scenario(**{role: 3, key: 4})

@@ -230,3 +230,36 @@ def test_the_figure_of_the_command_fits_a_slide_and_says_what_was_measured(more)
     assert title.startswith("What clients see, by failed acceptors")
     assert title.endswith("; nodes fail at 1 s")
     assert "requests that arrive from 1 s to 3 s" in caption
+
+
+def test_a_violated_point_without_a_value_is_marked_at_the_upper_edge():
+    table = pd.DataFrame({"drop": [0, 1], "availability": [1, None], "verdict": ["ok", "violated"]})
+
+    (mark,) = plot_metric(table, new_figure()[1], x="drop").texts
+
+    assert (mark.get_text(), mark.xy) == ("\N{MULTIPLICATION SIGN}", (1, 1))
+
+
+@pytest.mark.parametrize("column", ["throughput", "availability"])
+def test_only_throughput_is_annotated_with_a_growing_queue(column):
+    table = pd.DataFrame({"drop": [0, 1], column: 1.0, "queue_grows": 1.0})
+
+    axes = plot_metric(table, new_figure()[1], x="drop", y=column)
+
+    assert ("queue grows" in axes.get_title("right")) == (column == "throughput")
+
+
+def test_a_logarithmic_axis_has_plain_numbers():
+    table = pd.DataFrame({"clients": [1, 10, 100, 1000], "availability": 1.0})
+
+    axes = plot_service(table, ["clients"]).axes[-1]
+
+    assert (axes.get_xscale(), axes.xaxis.get_major_formatter()(1000)) == ("log", "1,000")
+
+
+@pytest.mark.parametrize(("more", "axis"), [(0, "leaders"), (1, "clients")])
+def test_a_key_with_more_values_than_colours_becomes_the_axis(more, axis):
+    rows = [(clients, leaders, 1.0) for clients in range(len(COLOURS) + more) for leaders in (1, 2)]
+    table = pd.DataFrame(rows, columns=["clients", "leaders", "availability"])
+
+    assert plot_service(table, ["clients", "leaders"]).axes[-1].get_xlabel() == axis
