@@ -88,6 +88,7 @@ def test_more_seeds_are_advised_only_if_the_scenario_rules_nothing_out():
     assert "Try more seeds" in in_process("fuzz", *options)[1]
     assert "Try more seeds" not in in_process("fuzz", "duel", *options)[1]
     assert "Try more seeds" not in in_process("fuzz", "--set", "phase1=stable", *options)[1]
+    assert "Try more seeds" not in in_process("fuzz", "--set", "leaders=1", *options)[1]
 
 
 def test_no_deadline_is_missing_if_the_user_selects_other_checks():

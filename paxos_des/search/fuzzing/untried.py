@@ -39,7 +39,7 @@ ENOUGH_SCHEDULES = 200
 """More seeds are unlikely to bring a situation that so many have not had."""
 _DRAWS = 24
 """Enough scenarios without contention to allow each of their situations."""
-_RARE = frozenset((RESTARTS, PAUSES, PARTITIONS, LASTING_FAULTS, LEADER_CHANGES))
+_RARE = frozenset((RESTARTS, PAUSES, PARTITIONS, LASTING_FAULTS))
 """These need a fault, which many generated scenarios lack."""
 _PROTOCOL_KEYS = ("protocol", "nodes", "params")
 """A protocol may not run without these keys."""
@@ -142,9 +142,9 @@ def _advice_for_drawn(keys: list[str], schedules: int) -> str:
     is_short = schedules < ENOUGH_SCHEDULES
     if not keys:
         return ". More seeds may bring some" if is_short else ""
-    if is_short:
-        return f". More seeds may bring some; if not, fuzz without setting {_listed(keys)}"
-    return f", probably because of a setting. Fuzz without setting {_listed(keys)}"
+    cause = "too few seeds or a setting" if is_short else "probably a setting"
+    condition = "If more seeds bring none" if is_short else "To find out"
+    return f". The cause is {cause}. {condition}, fuzz without setting {_listed(keys)}"
 
 
 def _ruled_out(
