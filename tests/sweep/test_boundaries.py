@@ -4,10 +4,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from paxos_des import InputError, Scenario
+from paxos_des import InputError, Node, Scenario
 from paxos_des.sweep import summarize
 from paxos_des.sweep.intervals import estimates
-from paxos_des.sweep.late_requests import LatePoint, share_before_timeout
+from paxos_des.sweep.late_requests import LatePoint, _short_timers, share_before_timeout
 from paxos_des.sweep.measured_time import planned_points
 from paxos_des.sweep.service import Window, refuse_empty
 from paxos_des.sweep.trials import Trial
@@ -70,3 +70,21 @@ def test_an_unanswered_request_does_not_count_as_answered_before_its_timeout(una
     trial = Trial(SCENARIO, Window(0, 10))
 
     assert share_before_timeout(np.array([1, 2, 10, 30]), unanswered, trial) == share
+
+
+@pytest.mark.parametrize(("share", "expected"), [(0.25, False), (0.3, True)])
+def test_most_late_requests_have_to_end_before_the_timeout(share, expected):
+    row = {"availability": 0.5, "late_by_timeout": 0.5, "late_before_timeout": share}
+
+    assert LatePoint(None, None, [row]).is_late_before_timeout == expected
+
+
+class Timed(Node):
+    params = {"wait": 5}  # noqa: RUF012
+
+
+@pytest.mark.parametrize(("wait", "tried"), [(0, []), (5, [0.5]), (10, [1]), (25, [2])])
+def test_a_parameter_is_shortened_but_never_to_zero(wait, tried):
+    trial = Trial(Scenario(protocol=Timed, requests=0, params={"wait": wait}), Window(0, 10))
+
+    assert [keys["params.wait"] for keys in _short_timers(trial)] == tried
