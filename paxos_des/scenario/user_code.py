@@ -124,22 +124,18 @@ def hash_of_files(files: Iterable[Path]) -> str | None:
 
 
 def package_hash() -> str | None:
-    """Return the hash of this package. Its files are read again only if one has been edited."""
+    """Return the hash of this package. Its files are read again only after a change."""
     try:
-        return _package_hash(tuple(file.stat().st_mtime_ns for file in _package_files()))
+        files = tuple(sorted(_PACKAGE.rglob("*.py")))
+        return _package_hash(files, tuple(file.stat().st_mtime_ns for file in files))
     except OSError as error:
         raise_if_from_outside(error)
         return None
 
 
-@cache  # a new file matters only after another one has been edited to import it
-def _package_files() -> list[Path]:
-    return sorted(_PACKAGE.rglob("*.py"))
-
-
 @lru_cache(maxsize=1)
-def _package_hash(_modified_ns: tuple[int, ...]) -> str | None:
-    return hash_of_files(_package_files())
+def _package_hash(files: tuple[Path, ...], _modified_ns: tuple[int, ...]) -> str | None:
+    return hash_of_files(files)
 
 
 def versions_of(package: str) -> str:

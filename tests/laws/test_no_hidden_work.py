@@ -72,11 +72,15 @@ def test_took_includes_the_work_after_the_search(monkeypatch):
 def test_the_package_is_read_again_only_after_an_edit(tmp_path, monkeypatch):
     (file := tmp_path / "acceptor.py").write_text("first")
     os.utime(file, (1, 1))
-    monkeypatch.setattr(user_code, "_package_files", lambda: [file])
+    monkeypatch.setattr(user_code, "_PACKAGE", tmp_path)
     before = user_code.package_hash()
 
     with spy(user_code, "hash_of") as hash_of:
         assert (user_code.package_hash(), hash_of.called) == (before, False)
+    (added := tmp_path / "leader.py").write_text("new")
+    assert user_code.package_hash() != before
+    added.unlink()
+    assert user_code.package_hash() == before
     file.write_text("second")
     assert user_code.package_hash() != before
 
