@@ -144,7 +144,7 @@ def _short_rows(sizes: Sizes) -> Iterator[Row]:
         works[f"musil {version('musil')}"] = short_run.short_runs_on_musil
     for name, measured in works.items():
         yield Row(
-            name=f"a short run of an own protocol, on {name}",
+            name=f"a short run of a custom protocol, on {name}",
             unit="runs",
             reading="cost",
             sample=partial(beside_bare, partial(measured, sizes.seeds), timeouts=sizes.timeouts),
