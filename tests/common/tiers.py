@@ -13,7 +13,7 @@ import pytest
 
 BUDGET_S = 0.15
 CORE_BUDGET_S = 0.5
-CORE = ("tests/sim/", "tests/checks/", "tests/paxos/", "tests/sweep/", "tests/laws/test_sweep_")
+CORE = ("tests/sim/", "tests/checks/", "tests/paxos/", "tests/sweep/")
 """A bug in this code gives wrong verdicts or numbers, so its tests get the larger budget."""
 TOLERANCE = 3
 """Times vary with the machine and the order of tests, so only a larger factor is reported."""
