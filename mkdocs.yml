@@ -26,24 +26,27 @@ nav:
       - Overview: index.md
       - Getting started: getting-started.md
       - Test your own protocol: own-protocols.md
-      - Concepts: concepts.md
+      - Concepts and glossary: concepts.md
+      - System and fault model: fault-model.md
+      - Verdicts and exit codes: verdicts.md
       - Paxos in ten minutes: paxos-in-ten-minutes.md
   - Guides:
-      - Check answers and progress: nodes.md
-      - Scenarios and faults: scenarios-and-faults.md
+      - Check linearizability and liveness: nodes.md
+      - Liveness: liveness.md
+      - Scenarios and fault injection: scenarios-and-faults.md
       - Test a library: libraries.md
       - The built-in Paxos and its bugs: built-in-paxos.md
-      - Change Paxos: variants.md
+      - Modify Paxos: variants.md
       - SimPy processes: simpy.md
-      - Fuzz: fuzzing.md
-      - Try every schedule: explore.md
-      - Test with Hypothesis: hypothesis.md
-      - Replay and shrink: replaying.md
-      - Run pages and diagrams: run-pages.md
+      - Fuzzing: fuzzing.md
+      - Model checking: explore.md
+      - Property-based testing with Hypothesis: hypothesis.md
+      - Replay and shrink counterexamples: replaying.md
+      - HTML reports and diagrams: run-pages.md
       - Read a trace: traces.md
       - Check a client history: histories.md
-      - Sweeps and figures: sweeps.md
-      - Load and batching: load.md
+      - Parameter sweeps: sweeps.md
+      - Throughput and batching: load.md
       - Measured networks: measured-networks.md
   - Recipes: recipes.md
   - Examples:
@@ -53,30 +56,32 @@ nav:
   - Reference:
       - Commands: reference/commands.md
       - Python API: reference/python.md
-      - Nodes: reference/nodes.md
+      - Node API: reference/nodes.md
       - Checks: reference/checks.md
       - Scenarios: reference/scenarios.md
       - Scenario keys: reference/scenario-keys.md
       - Faults: reference/faults.md
       - Hosted libraries: reference/libraries.md
       - Multi-Paxos: reference/paxos.md
+      - Paxos extension points: reference/roles.md
       - The cluster in SimPy: reference/simpy.md
-      - Searches: reference/fuzzing.md
-      - Complete searches: reference/explore.md
-      - Drawn runs: reference/hypothesis.md
+      - Fuzzing reference: reference/fuzzing.md
+      - Model checking reference: reference/explore.md
+      - Hypothesis reference: reference/hypothesis.md
       - Explanations: reference/explanations.md
-      - Failures: reference/failures.md
+      - Replay and shrinking reference: reference/failures.md
       - Traces and diagrams: reference/traces.md
       - Trace events: reference/trace-events.md
       - Client histories: reference/histories.md
-      - Sweeps: reference/sweeps.md
-      - Metrics of sweeps: reference/metrics.md
-      - Files of measurements: reference/measurements.md
+      - Sweep reference: reference/sweeps.md
+      - Sweep metrics: reference/metrics.md
+      - Measurement files: reference/measurements.md
   - About:
-      - Limits: limits.md
+      - Limits and alternatives: limits.md
       - Performance: performance.md
       - Formats and compatibility: formats.md
-      - Version 0.1.0: version-0.1.md
+      - Upgrade from version 0.1.0: version-0.1.md
       - Architecture: architecture.md
+      - Search and replay heuristics: heuristics.md
       - Changelog: CHANGELOG.md
       - Contributing: CONTRIBUTING.md

@@ -42,11 +42,12 @@ SECTIONS = {
 """The names of each section, by their import paths below `paxos_des`."""
 RULES = {
     "Write a protocol": "[Nodes](nodes.md) and [Hosted libraries](libraries.md)",
-    "Find, shrink and replay failures": "[Searches](fuzzing.md), [Failures](failures.md) and "
-    "[Complete searches](explore.md)",
-    "Test with Hypothesis": "[Drawn runs](hypothesis.md)",
+    "Find, shrink and replay failures": "[Fuzzing reference](fuzzing.md), "
+    "[Replay and shrinking reference](failures.md) and "
+    "[Model checking reference](explore.md)",
+    "Test with Hypothesis": "[Hypothesis reference](hypothesis.md)",
     "Measure": "[Sweeps](sweeps.md)",
-    "Change the built-in Paxos": "[Change Paxos](../variants.md) and [Multi-Paxos](paxos.md)",
+    "Change the built-in Paxos": "[Modify Paxos](../variants.md) and [Multi-Paxos](paxos.md)",
 }
 """The written pages of a section. Docstrings do not repeat their rules."""
 

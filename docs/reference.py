@@ -37,9 +37,9 @@ KEY_GROUPS = {
         event_limit""",
     "Disks, clocks and processors": """disks fsync disk_faults clocks receive_cost send_cost
         stall_max""",
-    "Elections in Paxos": """initial_primaries heartbeats heartbeat_interval heartbeat_timeout
+    "Paxos leader election": """initial_primaries heartbeats heartbeat_interval heartbeat_timeout
         elections check_quorum backoff_min backoff_max""",
-    "The log of Paxos": """phase1 window batch_size batch_wait max_slots retransmit_timeout
+    "The Paxos log": """phase1 window batch_size batch_wait max_slots retransmit_timeout
         gap_timeout catch_up_interval catch_up_batch snapshot_interval peer_timeout""",
     "Leases and reconfiguration in Paxos": """reads lease_duration max_clock_drift reconfigurations
         reconfiguration_lag standby_acceptors""",
@@ -69,14 +69,14 @@ def scenario_keys() -> str:
     return f"""# Scenario keys
 
 Set these keys in a TOML file, in `Scenario(…)`, or with `--set KEY=VALUE`. Those marked † exist
-only in Multi-Paxos and its variants. [Scenarios](scenarios.md) has the details.
+only in Multi-Paxos and its variants. See [Scenarios](scenarios.md) for details.
 
-A time has a unit: `500us`, `2ms`, `1.5s`, `1m` or `2h`. In Python, `horizon_us=60_000_000` is the
+Times need a unit: `500us`, `2ms`, `1.5s`, `1m` or `2h`. In Python, `horizon_us=60_000_000` is the
 same as `horizon="60s"`.
 
 {groups}
 
-[Further keys](../formats.md#corrected-rules) only keep old files running."""
+[A few more keys](../formats.md#corrected-rules) exist only for compatibility with old files."""
 
 
 def old_rules() -> str:
@@ -101,7 +101,7 @@ def faults() -> str:
     targets = {
         "Links": "The target is a list of two nodes, the sender first.\n\n",
         "The whole cluster": "`partition` takes groups of nodes, or a "
-        '[name](#partitions-with-a-name). `heal` takes `"all"`.\n\n',
+        '[name](#named-partitions). `heal` takes `"all"`.\n\n',
     }
     groups = "\n\n".join(
         f"## {title}\n\n{targets.get(title, '')}{_table(('fault', 'options', 'effect'), group)}"
@@ -131,7 +131,7 @@ def faults() -> str:
 
 A fault has a time, a [target](scenarios.md#faults-at-fixed-times), which is usually a node, and
 options: `{{ at = "20ms", crash = "acceptor-1", duration = "30ms" }}`. Options in brackets can be
-left out. See [Scenarios and faults](../scenarios-and-faults.md) for examples.
+omitted. See [the guide](../scenarios-and-faults.md) for examples.
 
 {groups}
 
@@ -139,7 +139,7 @@ left out. See [Scenarios and faults](../scenarios-and-faults.md) for examples.
 
 {_table(("option", "description"), options)}
 
-## Partitions with a name
+## Named partitions
 
 {_table(("partition", "effect", "effect in Paxos"), shapes)}"""
 
@@ -155,54 +155,54 @@ def checks() -> str:
     of_2009 = ((f"`{one.name}`", _summary(one)) for one in (PumpsRun, OneSlotEach, LearnedInTime))
     return f"""# Checks
 
-These checks judge each run, and with `paxos-des check` a saved trace. [Nodes](nodes.md#checks) says
-which apply to your own protocol, and [Limits](../limits.md) what a result proves.
+These checks apply to every run, and to saved traces through `paxos-des check`. See also the
+[checks for custom protocols](nodes.md#checks) and [what a verdict means](../verdicts.md).
 
 {_table(("check", "what must hold"), rows)}
 
 With Paxos, `in-order-apply` and `linearizability` need a `state_machine`. Without one,
-`exactly-once` judges only [answers](#answers). It is then listed as `not checked` if `durability`
-already judges them, which it does if each answer names its slot.
+`exactly-once` checks only [responses](#client-responses). If every response also names its slot,
+`durability` already covers them, and `exactly-once` is listed as `not checked`.
 `liveness` needs a `liveness_deadline`, and is not checked if the nemesis is unbounded.
 
-The [program of 2009](../gallery.md) has further checks:
+The [2009 program](../gallery.md) has additional checks:
 
 {_table(("check", "what must hold"), of_2009)}
 
-## Answers
+## Client responses
 
-A variant of Paxos may answer before any replica has applied the command. So `exactly-once` judges
-each answer by the *chosen log* at the time when the client gets it. A value is in that log once a
-quorum has voted for it, or a leader has learned it.
+A Paxos variant may respond before any replica has applied the command, so `exactly-once` compares
+each response with the *chosen log* at the moment the client receives it. A value enters that log
+once a quorum has voted for it or a leader has learned it.
 
-- A command that changes the state is answered only if it is chosen, whether or not the answer names
-  a slot. That also holds for a write that another one overwrites at once.
-- Its result is the one that the chosen slots give, where an open slot counts as a no-op. Replicas
+- A state-changing command must be chosen before it is acknowledged, even if the response names no
+  slot or the write is immediately overwritten.
+- Its result must match executing the chosen log, treating undecided slots as no-ops. Replicas must
   later compute the same result.
-- An answered write is not overwritten by one that was answered before it was requested. That can
-  happen if it fills a gap, even with a stable phase 1: a former primary may still get a vote there.
-- A read that names a slot returns what the chosen slots gave at some time during the request.
-- A read, a failed `cas` and a write of the present value need not be chosen. `linearizability`
-  judges them.
+- An acknowledged write must not be overwritten by one that completed before it began. This can
+  happen if the newer write fills a log gap, even with a stable phase 1, because a former primary
+  may still win a vote there.
+- A read that names a slot must match the chosen log at some point during the request.
+- Reads, failed `cas` operations and writes of the current value need not be chosen;
+  `linearizability` covers them.
 
-With your own state machine, results are compared only with those of the replicas. The check is
-`not checked` after an answer that it cannot judge: if messages of your own types may hold the
-missing votes, or if an answer without a slot has an operation or a kind of result of your own, such
-as "busy".
+With a custom state machine, results are compared only with the replicas' results. `exactly-once` is
+`not checked` if it cannot evaluate a response: either custom message types might carry the missing
+votes, or a response without a slot involves a custom operation or result, such as "busy".
 
 ## Safety
 
-These checks are the [*rules*](../concepts.md#check) of classic Paxos: {classic}.
+These [*rules*](../concepts.md#check) test conformance to classic Paxos: {classic}.
 
-[`--check safety`](../variants.md#safe-or-unsafe) leaves out the rules, `liveness` and `eventually`.
-With Paxos, it adds the four *laws*, which run only if they are selected. They follow the
-invariants of Leslie Lamport's TLA+ specifications `Voting` and `Paxos`, and read only messages: a
-vote counts once an `Accepted` or a `Promise` has told of it.
+[`--check safety`](../variants.md#safe-or-unsafe) skips the rules, `liveness` and `eventually`.
+For Paxos, it adds four safety invariants (*laws*), which run only when selected. They are based on
+Leslie Lamport's TLA+ specifications `Voting` and `Paxos`, and inspect only messages: a
+vote exists once an `Accepted` or `Promise` has announced it.
 
 {_table(("law", "what must hold"), laws)}
 
-[The code](../../paxos_des/paxos/checks/laws.py) explains the harmless cases that they allow. If a
-check of yours has the name `safety`, or that of a law, the name means your check."""
+[The source](../../paxos_des/paxos/checks/laws.py) explains the harmless exceptions they allow. If
+one of your checks is named `safety` or shares a law's name, yours takes precedence."""
 
 
 def trace_events() -> str:
@@ -225,8 +225,8 @@ def trace_events() -> str:
     )
     return f"""# Trace events
 
-Each event of a [trace](../traces.md) has its name (`event`), its number from 0 (`index`), the
-simulated time (`time_us`), and its `node`. Fields with their default value are left out.
+Every [trace](../traces.md) event has a name (`event`), a zero-based `index`, a
+simulated time (`time_us`) and a `node`. Fields with default values are omitted.
 
 {_table(("event", "fields", "what happened"), rows)}"""
 
@@ -264,24 +264,12 @@ def commands() -> str:
 `paxos-des --version` prints the version. {completion[0]} `{completion[1]}`""")
     parts.append("""## Names
 
-A scenario is a preset, a built-in bug or a TOML file. A failure is a file, a token or a built-in
-bug. Functions also take a `Scenario`, or a `Failure` or failed `Run`.
+A scenario argument is a built-in scenario, a built-in bug or a TOML file. A failure argument is a
+file, a token or a built-in bug. Python functions also accept a `Scenario`, `Failure` or failed
+`Run`, as appropriate.
 
-`run`, `replay` and `check` take several names, and folders with their subfolders.
-The worst exit code counts: 2, then 1, then 3.
-
-## Exit codes
-
-| code | meaning |
-|---|---|
-| 0 | No check is violated. `fuzz` and `sweep` may have had some `unknown` runs. |
-| 1 | A check is violated. |
-| 2 | The input is wrong. One line on standard error says how. |
-| 3 | Unknown: a check could not decide. Also an error in paxos_des itself, with a traceback. |
-| 125 | `replay --bisect` cannot test this commit. |
-| 130 | Interrupted. |
-
-`show` and `shrink` exit with 0 whenever they succeed.""")
+`run`, `replay` and `check` accept several arguments and search directories recursively.
+See also the [exit codes](../verdicts.md#exit-codes).""")
     return "\n\n".join(parts)
 
 
@@ -293,15 +281,16 @@ def strategies() -> str:
 def metrics() -> str:
     rows = ((f"`{name}`", says) for name, says in COLUMNS.items() if name not in PARTS)
     parts = ((f"`{name}`", says) for name, says in PARTS.items())
-    return f"""# Metrics of sweeps
+    return f"""# Sweep metrics
 
-The table of a sweep has one row for each run: the varied keys, `seed`, `verdict`, the violated
-check in `violation`, its file in `failure` (without a folder, that file's text), and these columns.
-`_us` means microseconds. Latencies, their parts and `leaderless_us` are arrays.
+A sweep table has one row per run, containing the varied keys, `seed`, `verdict`, `violation` (the
+violated check), `failure` (the failure file's path, or its contents if there is no output
+directory) and the columns below. `_us` means microseconds. Latencies, their components and
+`leaderless_us` are arrays.
 
 {_table(("column", "what it holds"), rows)}
 
-In Paxos, these parts add up to each latency:
+For Paxos, each latency is the sum of these components:
 
 {_table(("column", "time"), parts)}"""
 

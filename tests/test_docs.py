@@ -167,7 +167,9 @@ def test_the_reference_has_the_help_of_every_command() -> None:
     assert all(f"Usage: paxos-des {name} " in page for name in PROGRAM.commands)
 
 
-@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "reference/scenarios.md"])
+@pytest.mark.parametrize(
+    "page", ["scenarios-and-faults.md", "load.md", "reference/scenarios.md", "fault-model.md"]
+)
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
     assert blocks("toml", DOCS[page])
     for text in blocks("toml", DOCS[page]):

@@ -253,7 +253,7 @@ class Run:
     gap
         Where a hosted library used something that is not simulated, or the simulator itself failed.
         The run has ended there. Also set if a process [lacks
-        clients](nodes.md#whom-clients-ask). With a gap, no check is "ok".
+        clients](nodes.md#which-nodes-clients-contact). With a gap, no check is "ok".
     tolerated
         How often a `Program` has tolerated each exception, by its class and line.
     logged

@@ -101,7 +101,7 @@ class Node:
         raise an exception if something is wrong. One with a second parameter gets a dict that lasts
         as long as the run.
     eventually
-        Functions like `invariants` that [must come true](nodes.md#what-must-come-true).
+        Functions like `invariants` that [must come true](../liveness.md#eventual-properties).
     must_reach
         Marks that some schedule of a search has to reach.
     model

@@ -185,7 +185,7 @@ class CommonKeys:
     """
     clients_ask: Text = "auto"
     """Groups of your own protocol that clients ask, such as `front` or `front,cache`. With `auto`,
-    [the code of the classes](nodes.md#whom-clients-ask) decides.
+    [the code of the classes](nodes.md#which-nodes-clients-contact) decides.
     """
     client_retries: Literal["on", "off"] = "on"
     """With `off`, a client sends a request once, and gives it up after `request_timeout`."""
