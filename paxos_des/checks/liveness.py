@@ -10,7 +10,7 @@ from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.checks.check import Check, CheckContext, Observers, Verdict, VoterSet
 from paxos_des.checks.livelock import LivelockDetector
-from paxos_des.checks.obstacles import Obstacles, Stall
+from paxos_des.checks.obstacles import CUT_OFF, Obstacles, Stall
 from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.commands import Command, Slot, commands_in
@@ -47,7 +47,7 @@ _BLOCKS = ("cut", "hold", "lose")
 _ALL_PPM = 1_000_000
 _OPENS = {"heal": "cut", "release": "hold"}
 _REFUSED = "refused to recover"
-_LEFT = {"crash": "crashed", "one-link": "lacks a link"}
+_LEFT = {"crash": "crashed", "one-link": "lacks a link", **CUT_OFF}
 
 
 def describe_outside(entry: TraceEvent) -> str:

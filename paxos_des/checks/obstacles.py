@@ -27,6 +27,9 @@ from paxos_des.sim.events import (
 if TYPE_CHECKING:
     from paxos_des.checks.liveness import LearnedPrefix, WaitGraph
 
+CUT_OFF = {"isolated": "is isolated", "mute": "is mute", "deaf": "is deaf"}
+"""The permanent states that cut a node off from all others, and how each is described."""
+
 SETTINGS_READ = (
     "client_retries", "request_timeout_us", "request_timeout_max_us", "retry_jitter", "names_asked",
     "total_requests", "drop", "links",
@@ -127,7 +130,7 @@ class Obstacles:
 
     def _is_out_of_reach(self, client: NodeId, name: NodeId) -> bool:
         """Whether a client cannot talk to a node, or a lasting fault keeps that from all others."""
-        is_alone = self._waiting.outside.get(name) in ("is isolated", "is mute", "is deaf")
+        is_alone = self._waiting.outside.get(name) in CUT_OFF.values()
         return is_alone or not self._waiting.are_linked(client, name)
 
     def _is_in_vain(self, client: NodeId, attempt: _Attempt) -> bool:

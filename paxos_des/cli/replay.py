@@ -23,7 +23,7 @@ from paxos_des.cli.what_if import Notes, WhatIf, moved_overrides
 from paxos_des.cluster.narrator import Narrator
 from paxos_des.errors import InputError, printable
 from paxos_des.report.comparison import comparison
-from paxos_des.report.failure_text import ITEMS_MAX, variation
+from paxos_des.report.failure_text import ITEMS_MAX, name_and_settings
 from paxos_des.search.failures import Failure, is_same_bug, shell_commands
 from paxos_des.search.failures.failure import DEFAULT_SEARCH, OBSOLETE, SHRINKING, checks_for_fix
 from paxos_des.search.failures.shell_commands import (
@@ -122,7 +122,7 @@ def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
 
 def _write(path: Path, replayed: Replayed, notes: Notes, what_if: WhatIf) -> None:
     failure, run = replayed.failure, replayed.run
-    named, _, settings = variation(failure.scenario).partition(", with ")
+    named, settings = name_and_settings(failure.scenario)
     print_text(f"{path}: scenario {named}", "")
     rows: list[Row] = [("result", f"{replayed.verdict}: {replayed.reason}"), *notes]
     is_of_other_run = replayed.other is not None or replayed.stuck is not None

@@ -134,8 +134,7 @@ def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Call
         is_allowed = is_allowed or (name == "uuid8" and _has_all_blocks(*arguments, **options))
         caller = id(sys._getframe(1).f_globals)
         if not is_allowed and any(caller in callers for callers in _CALLERS):
-            message = f"{module.__name__}.{name} {DIFFERS}: use {instead}"
-            refuse(RuntimeError(message))
+            refuse(_forbidden_call_error(f"{module.__name__}.{name}", instead))
         return real[0](*arguments, **options)
 
     vars(guard)["is_replacement"] = True
@@ -145,3 +144,17 @@ def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Call
 def _has_all_blocks(a: object = None, b: object = None, c: object = None) -> bool:
     """Whether `uuid8` draws nothing with these arguments."""
     return None not in (a, b, c)
+
+
+def _forbidden_call_error(function: str, instead: str) -> RuntimeError:
+    """Return a plain RuntimeError, because the class name enters the trace and its digest."""
+    error = RuntimeError(f"{function} {DIFFERS}: use {instead}")
+    vars(error)["forbidden_function"] = function
+    return error
+
+
+def forbidden_function(error: BaseException | None) -> str | None:
+    """Return the name of the forbidden function whose call led to an exception, if any."""
+    if error is None:
+        return None
+    return vars(error).get("forbidden_function") or forbidden_function(error.__context__)

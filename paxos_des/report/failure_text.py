@@ -135,13 +135,19 @@ def _numbered(items: Sequence[str], start: int = 1) -> Iterator[str]:
 
 def variation(scenario: Scenario, *, has_faults: bool = True) -> str:
     """Return a scenario's name and protocol, and how it differs from the preset of that name."""
+    named, settings = name_and_settings(scenario, has_faults=has_faults)
+    return f"{named}, with {settings}" if settings else named
+
+
+def name_and_settings(scenario: Scenario, *, has_faults: bool = True) -> tuple[str, str]:
+    """Return the two parts of `variation` separately."""
     named = f"{scenario.name}, protocol {short_name(scenario.protocol)}"
     if scenario.name in Scenario.names():
         left_out = ("protocol",) if has_faults or not scenario.faults else ("protocol", "faults")
         changed = [_setting(*one) for one in scenario.changes.items() if one[0] not in left_out]
     else:
         changed = code_settings(scenario)
-    return f"{named}, with {', '.join(changed)}" if changed else named
+    return named, ", ".join(changed)
 
 
 def _setting(key: str, value: Any) -> str:  # noqa: ANN401 - as a file writes it

@@ -4,6 +4,7 @@ The delay of a link is half of the round trip from the sender's city to the rece
 directions may differ. Round trips are a shipped matrix, a CSV or JSON file, or a table.
 """
 
+import os
 from bisect import bisect_left
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
@@ -92,7 +93,8 @@ def latency_matrix(found: object, where: str) -> RoundTrips:
             cities, measured_us, conflicts = read_round_trips(path, file)
             return replace(_matrix(cities, measured_us, file), conflicts=tuple(conflicts.items()))
         except ScenarioError as error:
-            hint = did_you_mean(found, names()) if "cannot read" in str(error) else ""
+            is_file = os.path.isfile(path)  # noqa: PTH113 - `Path.is_file` can raise
+            hint = "" if is_file else did_you_mean(found, names())
             raise ScenarioError(located(where, f"{error}{hint}")) from None
     if not isinstance(found, Mapping) or not all(
         isinstance(row, Mapping) for row in found.values()

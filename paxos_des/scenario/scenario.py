@@ -676,7 +676,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             where = next(given, changes[-1][0].removeprefix("--set "))
             origin = f"; the preset sets {key}" if self.is_set_by_preset(key) else ""
             refused = ScenarioError(where + str(error) + origin)
-            refused.key = key
+            refused.key, refused.lacks_quorum = key, error.lacks_quorum
             raise refused from None
         if self.latency_matrix is not None:
             matrix = self.latency_matrix
@@ -716,22 +716,25 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         known = declared_keys(CommonKeys, protocol.settings_type)
         for key in keys:
             if attribute_of(key, known) not in known:
-                raise ScenarioError(self._about_unknown_key(key, keys, protocol, where))
+                raise self._unknown_key_error(key, keys, protocol, where)
         return parse_keys(keys, where, protocol.settings_type)
 
-    def _about_unknown_key(
+    def _unknown_key_error(
         self, key: str, keys: Mapping[str, object], protocol: ProtocolDefinition, where: str
-    ) -> str:
+    ) -> ScenarioError:
         """Return the refusal of one of some keys, which a protocol does not have."""
         usual = declared_keys(protocol_named(DEFAULT_PROTOCOL).settings_type)
         if attribute_of(key, usual) in usual:
             key = key.removesuffix("_us")
             hint = hint_for_key_of_paxos(key, protocol)
-            return f"{where}{key}: only the built-in Paxos has this key{hint}"
+            return ScenarioError(f"{where}{key}: only the built-in Paxos has this key{hint}")
         has_same_keys = type(self.settings) is protocol.settings_type
         settings = self.settings if has_same_keys else protocol.settings_type()
         hint = settings.hint_for_key(key, keys) or hint_for_key(key, protocol)
-        return f"{where.strip(': ') or 'scenario'}: unknown key {describe_input(key)}{hint}"
+        place = where.strip(": ") or "scenario"
+        error = ScenarioError(f"{place}: unknown key {describe_input(key)}{hint}")
+        error.is_unknown_key = True
+        return error
 
     def _change(self, keys: Mapping[str, object], where: str) -> None:
         """Change some keys. Settings that a new protocol does not have are dropped."""
@@ -823,7 +826,7 @@ def listing_arguments(function: Callable[..., Any], *more: str) -> Iterator[None
         yield
     except ScenarioError as error:
         own = f"; its arguments are {', '.join([*more, *signature(function).parameters][:-1])}"
-        raise ScenarioError(str(error) + own * (": unknown key" in str(error))) from None
+        raise ScenarioError(str(error) + own * error.is_unknown_key) from None
 
 
 def built_in_bugs() -> Any:  # noqa: ANN401 - a module

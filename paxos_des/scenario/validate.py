@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NoReturn
 from msgspec.structs import replace
 
 from paxos_des.checks.check import VoterSet
-from paxos_des.errors import ScenarioError
+from paxos_des.errors import ScenarioError, describe_input, mismatch
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.commands import freeze
 from paxos_des.node.values import same_value
@@ -305,11 +305,19 @@ def _refuse_without_quorum(it: "Scenario", lasting: _Lasting) -> NoReturn:
     else:
         why += " with which a leader could take over"
     if last in it.faults:
-        reject("faults", str(last), f"a fault that ends: {why}")
+        _reject_for_quorum("faults", str(last), f"a fault that ends: {why}")
     leaders_up = {(name,) for name in it.leader_names} - {place for _, place in lasting}
     group = group_of(it.roles.voters[0] if leaders_up else it.leader_names[0])
     key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
-    reject(key, unparse(key, getattr(it, key)), f"fewer, or a time in failed_for: {why}")
+    _reject_for_quorum(
+        key, unparse(key, getattr(it, key)), f"fewer, or a time in failed_for: {why}"
+    )
+
+
+def _reject_for_quorum(key: str, found: object, allowed: str) -> NoReturn:
+    error = ScenarioError(mismatch(key, allowed, describe_input(found)))
+    error.lacks_quorum = True
+    raise error
 
 
 def _check_horizon(it: "Scenario", deadline_us: int) -> None:

@@ -109,9 +109,12 @@ def measured_numbers(table: "pd.DataFrame", column: str) -> "pd.Series":
     return measured.reindex(columns=[column])[column].astype(float).fillna(0)
 
 
-def cluster_sizes(table: "pd.DataFrame", keys: Sequence[str]) -> dict[tuple[Any, ...], str]:
+def cluster_sizes(
+    table: "pd.DataFrame", keys: Sequence[str], *, only_unique: bool = False
+) -> dict[tuple[Any, ...], str]:
     """Return the numbers of nodes in words, by the values of some keys, if the protocols of the
-    sweep differ. Only the points count that the table still has.
+    sweep differ. Only the points count that the table still has. With `only_unique`, omit values
+    that have several sizes.
     """
     origin, varied = provenance_of(table), varied_columns(table)
     scenarios = scenarios_of(origin)
@@ -124,6 +127,8 @@ def cluster_sizes(table: "pd.DataFrame", keys: Sequence[str]) -> dict[tuple[Any,
         if "group_sizes" in point and tuple(map(cells.get, varied)) in left:
             words = (pluralize(count, group) for group, count in point["group_sizes"].items())
             found.setdefault(tuple(map(cells.get, keys)), []).append(", ".join(words))
+    if only_unique:
+        found = {values: sizes for values, sizes in found.items() if len(set(sizes)) == 1}
     return {values: " or ".join(dict.fromkeys(sizes)) for values, sizes in found.items()}
 
 

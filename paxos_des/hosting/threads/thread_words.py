@@ -42,7 +42,8 @@ def thread_states(system: NodeLife) -> list[ThreadState]:
                 break
             inner.append(frame)
         activity = _activity(system, strand, inner)
-        until_us = deadlines.get(strand.ticket) if activity == "is stalled" else None
+        is_stalled = strand.is_waiting and strand.waits_for == "a stall"
+        until_us = deadlines.get(strand.ticket) if is_stalled else None
         states.append(ThreadState(strand.name, activity, place, until_us))
     return states
 

@@ -23,6 +23,19 @@ from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
 
 
+class UncopyableStateError(TypeError):
+    """A node holds state that cannot be copied."""
+
+    attribute = ""  # the node's attribute that leads to this state
+
+
+def _uncopyable(path: str, expected: str, got: str) -> UncopyableStateError:
+    """Return the error for the state at a path such as `Server.log.cursor`."""
+    error = UncopyableStateError(mismatch(path, expected, got))
+    error.attribute = path.partition(".")[2].partition(".")[0]
+    return error
+
+
 def node_key(runtime: Runtime, shared: Container[int] = ()) -> Hashable:
     """Return a key that is the same only for nodes that will act alike. `shared` has the `id` of
     objects outside the node that do not change, such as `MISSING = object()`.
@@ -31,7 +44,7 @@ def node_key(runtime: Runtime, shared: Container[int] = ()) -> Hashable:
     """
     where = type(runtime.node).__name__
     if runtime.inbox is not None:
-        refuse(TypeError(mismatch(f"{where}.run", "handlers", "a process, which cannot be copied")))
+        refuse(_uncopyable(f"{where}.run", "handlers", "a process, which cannot be copied"))
     node = Walk(shared, runtime).key(runtime.node, where)
     names = frozenset(Walk(shared).key(one, where) for one in runtime.timer_names.items())
     return node, runtime.has_started, runtime.leader, names
@@ -160,7 +173,7 @@ def _reduced(value: Any, where: str) -> tuple[list[Any], Any]:  # noqa: ANN401 -
     if isinstance(found, str) and not hasattr(value, "cache_info"):  # a name, such as `Ellipsis`
         return [found], None
     if not isinstance(found, tuple):
-        refuse(TypeError(mismatch(where, "state that can be copied", f"a {kind.__name__}")))
+        refuse(_uncopyable(where, "state that can be copied", f"a {kind.__name__}"))
     _, arguments, *rest = found
     items = (list(one) for one in rest[1:] if isinstance(one, Iterator))
     return [*arguments, *items], rest[0] if rest else None
@@ -175,4 +188,4 @@ def _require_no_state(function: object, where: str) -> None:
             one
         ):
             got = f"a function that holds a {type(one).__name__}"
-            refuse(TypeError(mismatch(where, "state that can be copied: use a method", got)))
+            refuse(_uncopyable(where, "state that can be copied: use a method", got))

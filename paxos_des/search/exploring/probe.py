@@ -9,14 +9,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NoReturn
 
-from paxos_des.cluster.forbidden_calls import DIFFERS
+from paxos_des.cluster.forbidden_calls import DIFFERS, forbidden_function
 from paxos_des.cluster.guard.frames import HANDLER_CALLERS
 from paxos_des.cluster.guard.guard import raise_if_signalled
 from paxos_des.errors import InputError, describe_exception
 from paxos_des.names import NodeId
 from paxos_des.node import Write, run_loop_once
 from paxos_des.node.runtime.events import CompleteEvent, ErrorEvent, LearnEvent
-from paxos_des.node.runtime.node_copies import node_key
+from paxos_des.node.runtime.node_copies import UncopyableStateError, node_key
 from paxos_des.node.runtime.outbox import Outbox
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import NodeFactory, Runtime
@@ -60,8 +60,8 @@ class Probe:
         except BaseException as error:  # noqa: BLE001 - a bug of the protocol
             raise_unless_users(error)
             _, text, calls = describe_exception(error)
-            if DIFFERS in text:
-                _refuse(self.name, str(error).partition(":")[0], calls)
+            if function := forbidden_function(error):
+                _refuse(self.name, f"{function} {DIFFERS}", calls)
             self.error = "no-exceptions", f"{self.name}: {text}"
         self.require_supported(self.name)
         raise_if_signalled()
@@ -81,7 +81,9 @@ class Probe:
         try:
             return node_key(self.runtime, shared), frozenset(self.timers)
         except TypeError as error:
-            place = place_in_class(type(self.runtime.node), re.findall(r"\w+", str(error))[1])
+            kind = type(self.runtime.node)
+            attribute = error.attribute if isinstance(error, UncopyableStateError) else ""
+            place = place_in_class(kind, attribute or kind.__name__)
             message = f"cannot explore {error} ({place})"
             raise InputError(message) from None
 

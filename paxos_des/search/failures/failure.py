@@ -55,7 +55,6 @@ from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.scenario.user_code import is_library_file
-from paxos_des.scenario.validate import NO_QUORUM
 from paxos_des.search.failures.edits import checksum_of, with_code
 from paxos_des.search.failures.saved_scenario import naming_versions, scenario_with_code
 from paxos_des.search.failures.size_limits import check_lists, check_size, limit_trace
@@ -613,7 +612,7 @@ def _naming_obsolete(document: _Document, where: str) -> Iterator[None]:
         check = document.violation.check
         # A search gives a `default_seed` only to failures of progress.
         is_eventually = check not in CHECKS and "default_seed" in document.scenario
-        if (check == "liveness" or is_eventually) and NO_QUORUM in str(error):
+        if (check == "liveness" or is_eventually) and error.lacks_quorum:
             message = f"{where}: {OBSOLETE}"
             raise ScenarioError(message) from None
         raise

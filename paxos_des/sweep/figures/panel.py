@@ -190,8 +190,8 @@ def with_cluster_names(rows: pd.DataFrame, table: pd.DataFrame) -> pd.DataFrame:
     if "protocol" not in rows:
         return rows
     names = protocol_names(rows["protocol"])
-    for (protocol,), size in cluster_sizes(table, ["protocol"]).items():
-        if protocol in names and " or " not in size:
+    for (protocol,), size in cluster_sizes(table, ["protocol"], only_unique=True).items():
+        if protocol in names:
             names[protocol] += f" ({size})"
     return rows.assign(protocol=rows["protocol"].map(names))
 
