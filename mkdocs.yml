@@ -52,7 +52,7 @@ nav:
   - Examples:
       - Notebooks: notebooks/README.md
       - Experiments: experiments/README.md
-      - Gallery of bugs: gallery.md
+      - Bug gallery: gallery.md
   - Reference:
       - Commands: reference/commands.md
       - Python API: reference/python.md

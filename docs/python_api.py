@@ -41,7 +41,7 @@ SECTIONS = {
 }
 """The names of each section, by their import paths below `paxos_des`."""
 RULES = {
-    "Write a protocol": "[Nodes](nodes.md) and [Hosted libraries](libraries.md)",
+    "Write a protocol": "[Node API](nodes.md) and [Hosted libraries](libraries.md)",
     "Find, shrink and replay failures": "[Fuzzing reference](fuzzing.md), "
     "[Replay and shrinking reference](failures.md) and "
     "[Model checking reference](explore.md)",
@@ -134,11 +134,11 @@ _INPUT_ERRORS = ("InputError", "ScenarioError", "NotSimulatedError")
 
 _INTRODUCTION = """# Python API
 
-Import each name from the module that its entry shows; other modules are internal. All have type
-hints. Names that end in `_us` are whole microseconds.
+Import each name from the module shown; other modules are internal. The API has type
+hints, and names ending in `_us` hold integer microseconds.
 
-Functions take a scenario or a failure also by its [name or path](commands.md#names). `**keys`
-changes [scenario keys](scenario-keys.md). Wrong input raises an [`InputError`](#inputerror)."""
+You can pass a scenario or failure by [name or path](commands.md#names). `**keys` overrides
+[scenario keys](scenario-keys.md). Invalid input raises [`InputError`](#inputerror)."""
 
 
 def python_api() -> str:
@@ -151,7 +151,7 @@ def python_api() -> str:
         contents.append(f"- **{title}:** {links}")
         parts.append(f"## {title}")
         if title in RULES:
-            parts.append(f"The details are in {RULES[title]}.")
+            parts.append(f"For details, see {RULES[title]}.")
         parts += (part for path in paths for part in _entry(path))
     return "\n\n".join([_INTRODUCTION, "\n".join(contents), *parts])
 

@@ -90,15 +90,14 @@ def gallery() -> str:
     return "\n".join((_INTRODUCTION, *rows))
 
 
-_INTRODUCTION = """# Gallery of bugs
+_INTRODUCTION = """# Bug gallery
 
-These are the [built-in bugs](built-in-paxos.md), each with a saved failure.
-`paxos-des show NAME --html bug.html` saves a [page](run-pages.md) that explains the failure step by
-step. On the website that `make docs` builds, each name links to its page.
+Each [built-in bug](built-in-paxos.md) comes with a saved counterexample.
+`paxos-des show NAME --html bug.html` writes an [HTML report](run-pages.md) that explains it step by
+step. On the website built by `make docs`, each name links to its report.
 
-Good ones to begin with: **accept-below-promise**, **ignores-accepted-values** and
-**volatile-vote**. `paxos-2009` is the program of 2009 from which this project grew. A *quorum* is
-usually any majority."""
+Start with **accept-below-promise**, **ignores-accepted-values** and **volatile-vote**.
+`paxos-2009` is the 2009 program from which this project grew."""
 
 
 def _row(mutant: Mutant, run: Run) -> str:

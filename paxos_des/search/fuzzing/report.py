@@ -128,7 +128,7 @@ class FuzzReport:
     first_late: StuckSchedule | None = None  # the first of these
     sizes: dict[str, Counter[int]] = field(default_factory=dict)
     """By group and number of its nodes: number of schedules."""
-    runs_with_five_nodes: int = 0  # number of [further runs](fuzzing.md#sizes-of-the-cluster)
+    runs_with_five_nodes: int = 0  # number of [further runs](fuzzing.md#cluster-sizes)
     with_five_nodes: WithFiveNodes | None = None
     """The first violation in those runs, with its `check` and its `message`. It does not change the
     verdict."""
