@@ -280,7 +280,11 @@ def _results(
     if not tasks or (executor is None and jobs == 1):
         yield map(run_task, tasks)
         return
-    scenarios = {task.scenario.protocol: task.scenario for task in reversed(tasks)}
+    # Workers must reproduce a run of each cluster: set order may matter only with some sizes.
+    scenarios = {
+        (task.scenario.protocol, *task.scenario.node_names): task.scenario
+        for task in reversed(tasks)
+    }
     function = partial(_run_sent, tasks[0].functions)
     with worker_pool(function, scenarios.values(), min(jobs, len(tasks)), executor) as submit:
         # Not `Executor.map`: it cancels tasks when it is interrupted, and if their processes have

@@ -1,14 +1,15 @@
 """Dask as an executor, for work that needs more than one machine."""
 
 import logging
+import os
 import socket
 import threading
 from collections.abc import Callable, Iterator
-from concurrent.futures import Executor
+from concurrent.futures import CancelledError, Executor
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any
 
-from paxos_des.errors import InputError, short_repr
+from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.support.child_processes import ignore_sigint_in_children
 from paxos_des.support.extras import require_packages
 from paxos_des.workers.pool import usable_cores
@@ -17,6 +18,7 @@ CONNECT_S = 5.0
 """The time that a scheduler has to answer."""
 WATCH_EVERY_S = 1.0
 GREETING_BYTES_MAX = 65_536
+_HASH_SEED = "PYTHONHASHSEED"
 
 
 def requested_executor(
@@ -31,9 +33,14 @@ def requested_executor(
     return dask_executor(address, jobs or usable_cores(), tell)
 
 
-def count_workers(executor: Any) -> int:  # noqa: ANN401 - Dask has no types
-    """Return the number of workers behind an executor of Dask, once there is one."""
-    executor.submit(int).result()
+def count_workers(executor: Any, max_seconds: float | None = None) -> int:  # noqa: ANN401 - Dask has no types
+    """Return the number of workers behind a Dask executor, waiting until there is one."""
+    if not executor._client.nthreads():
+        try:
+            executor.submit(int).result(max_seconds)  # a task makes an adaptive cluster scale up
+        except TimeoutError:
+            message = "no worker joined the Dask cluster within --max-seconds, so nothing was run"
+            raise NotSimulatedError(message) from None
     return max(1, len(executor._client.nthreads()))
 
 
@@ -47,7 +54,7 @@ def dask_executor(
     Raises
     ------
     InputError
-        If Dask is not installed, no scheduler answers, or the workers of a run died repeatedly.
+        If Dask is not installed, no scheduler responds, or the connection to it is lost.
     """
     require_packages("--dask", "distributed")
     import distributed  # noqa: PLC0415 - it takes a second, and few need it
@@ -55,20 +62,54 @@ def dask_executor(
     logging.disable(logging.CRITICAL)  # Dask logs what it also raises
     try:
         with ignore_sigint_in_children():
-            client = (
-                distributed.Client(
-                    n_workers=jobs, threads_per_worker=1, processes=True, host="127.0.0.1",
-                    dashboard_address=None, memory_limit=None, silence_logs=logging.CRITICAL,
-                    set_as_default=False,
-                ) if address == "local" else _connect(distributed, address)
-            )  # fmt: skip
-        with client, _watching(client, tell):
-            yield client.get_executor(pure=False)
-    except distributed.KilledWorker as error:
-        message = f"--dask: {error}"
-        raise InputError(message) from None
+            cluster = _local_cluster(distributed, jobs) if address == "local" else None
+        with nullcontext() if cluster is None else cluster:
+            if cluster is None:
+                client = _connect(distributed, address)
+            else:
+                client = distributed.Client(cluster, set_as_default=False)
+            with client, _reporting_lost_scheduler(client), _watching(client, tell):
+                yield client.get_executor(pure=False)
     finally:
         logging.disable(logging.NOTSET)
+
+
+def _local_cluster(distributed: Any, jobs: int) -> Any:  # noqa: ANN401 - Dask has no types
+    """Start workers with the hash seed of this process, so that sets have the same order."""
+    import dask.config  # noqa: PLC0415 - an optional dependency
+
+    given = os.environ.get(_HASH_SEED)
+    settings = {}
+    if given:
+        # Dask replaces the string "0" with its own seed, and the environment overrides its config.
+        os.environ[_HASH_SEED] = "00" if given == "0" else given
+        settings[f"distributed.nanny.pre-spawn-environ.{_HASH_SEED}"] = os.environ[_HASH_SEED]
+    try:
+        with dask.config.set(settings):
+            return distributed.LocalCluster(
+                n_workers=jobs, threads_per_worker=1, processes=True, host="127.0.0.1",
+                dashboard_address=None, memory_limit=None, silence_logs=logging.CRITICAL,
+            )  # fmt: skip
+    finally:
+        if given is None:
+            os.environ.pop(_HASH_SEED, None)
+        else:
+            os.environ[_HASH_SEED] = given
+
+
+@contextmanager
+def _reporting_lost_scheduler(client: Any) -> Iterator[None]:  # noqa: ANN401 - Dask has no types
+    """Name the scheduler if it is gone. What Dask raises depends on the call that notices."""
+    from distributed.comm import CommClosedError  # noqa: PLC0415 - an optional dependency
+
+    address = client.scheduler.address
+    try:
+        yield
+    except Exception as error:
+        if client.status == "running" and not isinstance(error, CommClosedError | CancelledError):
+            raise
+        message = f"--dask: lost the connection to the scheduler at {address}"
+        raise InputError(message) from None
 
 
 @contextmanager

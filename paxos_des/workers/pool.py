@@ -2,6 +2,7 @@
 
 import multiprocessing
 import os
+import sys
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import BrokenExecutor, CancelledError, Executor, Future
 from contextlib import contextmanager, nullcontext
@@ -37,17 +38,43 @@ def worker_pool(
 
     `scenarios` has one for each protocol that the tasks need. `function` may hold functions of the
     user. Tasks and results are plain data. Without an executor, there are `jobs` new processes.
+    Unfinished tasks are cancelled on exit, because the caller's executor outlives this block.
     """
     forks = executor is None and forks_workers()
+    unfinished: dict[Future[Any], None] = {}
+
+    def submit(task: object) -> Future[Any]:
+        future = pool.submit(partial(run_shipped, shipment), task)
+        unfinished[future] = None
+        future.add_done_callback(unfinished.pop)
+        return future
+
+    with (
+        _reporting_lost_work(),
+        shipping(function, scenarios, forks=forks) as shipment,
+        process_pool(jobs) if executor is None else nullcontext(executor) as pool,
+    ):
+        try:
+            yield submit
+        finally:
+            if executor is not None:
+                # Newest first, so that no worker starts a task that is about to be cancelled.
+                for future in reversed(unfinished.copy()):
+                    future.cancel()
+
+
+@contextmanager
+def _reporting_lost_work() -> Iterator[None]:
+    """Turn the death of a worker, or a cancelled task, into an InputError."""
+    killed_worker = getattr(sys.modules.get("distributed"), "KilledWorker", BrokenExecutor)
     try:
-        with (
-            shipping(function, scenarios, forks=forks) as shipment,
-            process_pool(jobs) if executor is None else nullcontext(executor) as pool,
-        ):
-            yield partial(pool.submit, partial(run_shipped, shipment))
-    except (BrokenExecutor, CancelledError) as error:
+        yield
+    except (BrokenExecutor, killed_worker) as error:
         message = (
             f"lost a worker process, perhaps for lack of memory ({type(error).__name__}); "
-            f"the same command continues"
+            "run the same command again to resume"
         )
+        raise InputError(message) from None
+    except CancelledError:
+        message = "the executor cancelled a task: it may have shut down or lost its scheduler"
         raise InputError(message) from None

@@ -105,7 +105,7 @@ def _pack(key: str, function: Function, scenarios: Collection[Scenario]) -> Ship
     from paxos_des.workers.pickling import code_pickler  # noqa: PLC0415 - few runs need cloudpickle
 
     probes = [(one.to_dict(), _probe(one)) for one in scenarios]
-    protocols = [scenario.protocol for scenario in scenarios]
+    protocols = list(dict.fromkeys(scenario.protocol for scenario in scenarios))
     found, file = fingerprint_of(protocols, function), BytesIO()
     files = filter(None, (getattr(one, "__file__", None) for one in found.modules.values()))
     code = _Code(
