@@ -16,6 +16,7 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
+from io import StringIO
 from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING, TextIO
@@ -126,7 +127,7 @@ def print_table(rows: Iterable[Row]) -> None:
 def print_command(title: str, command: str, *, apart: bool = False) -> None:
     """Print what to do next: a command that can be copied; with `apart`, after an empty line."""
     print_text(*[""] * apart, f"{title}:")
-    sys.stdout.write(wrap_command(printable(command), _console().width))
+    sys.stdout.write(wrap_command(printable(command), output_width()))
 
 
 def print_pictures(*files: Path | None) -> None:
@@ -137,7 +138,7 @@ def print_pictures(*files: Path | None) -> None:
 
 def print_page(text: str) -> None:
     """Print text that has lines already; at a narrow terminal, long ones are wrapped."""
-    width = _console().width
+    width = output_width()
     for line in text.splitlines():
         if len(line) > width and (command := re.fullmatch(r"(\w[\w ]*?) {2,}(paxos-des .*)", line)):
             print_command(*command.groups())  # a shell has to read it as one line
@@ -153,7 +154,7 @@ def print_page(text: str) -> None:
 
 def print_diagram(text: str) -> None:
     """Print a diagram and, after an empty line, its legend; a narrow terminal cuts it."""
-    width = _console().width
+    width = output_width()
     diagram, _, legend = text.rpartition("\n\n")
     lines = diagram.splitlines()
     sys.stdout.writelines(f"{line[:width]}\n" for line in (*lines, ""))
@@ -164,17 +165,26 @@ def print_diagram(text: str) -> None:
         print_text("", f"Cut at {width} of {needed} columns. To see all, add `{whole}`.")
 
 
+def output_width() -> int:
+    """Return the number of columns that text on standard output may use."""
+    return shutil.get_terminal_size().columns if sys.stdout.isatty() else _UNLIMITED
+
+
 def _console() -> "Console":
-    """Return a console for standard output as it is now."""
+    """Return a console that renders text for standard output; use `capture` to get that text.
+
+    Rich never gets the real stream, because it turns a closed pipe into exit code 1.
+    """
     from rich.console import Console  # noqa: PLC0415 - see above
 
     is_terminal = sys.stdout.isatty()
     return Console(
-        file=sys.stdout,
+        file=StringIO(),
         force_terminal=is_terminal,
         force_jupyter=False,
         color_system="auto" if is_terminal and not os.environ.get("NO_COLOR") else None,
-        width=None if is_terminal else _UNLIMITED,
+        width=output_width(),
+        height=_UNLIMITED,  # without a height, Rich ignores the width on a dumb terminal
         highlight=False,
     )
 
@@ -285,6 +295,8 @@ def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
     from rich.table import Column  # noqa: PLC0415
 
     console = Console(stderr=True)
+    if console.is_dumb_terminal or not console.width:  # Rich takes COLUMNS=0 literally
+        console.size = shutil.get_terminal_size()
     line = Lines(
         TextColumn("{task.description}", markup=False, table_column=Column(no_wrap=True)),
         TimeRemainingColumn(compact=True, table_column=Column(no_wrap=True)),

@@ -1,7 +1,7 @@
 """`paxos-des`: from arguments to an exit code.
 
 0 all checks passed; 1 a check is violated; 2 wrong input, explained in one line; 3 unknown: a check
-could not decide; 130 interrupted.
+could not decide; 130 interrupted; 141 closed pipe.
 """
 
 import codecs
@@ -57,6 +57,7 @@ def main(
         own = own_error(error)
         _complain(f"unknown: {own}" if own else f"{type(error).__name__}: {error}")
         code = UNKNOWN
+    _discard_unwritable_output()
     return SKIP if is_bisecting and code in (WRONG_INPUT, UNKNOWN) else code
 
 
@@ -77,11 +78,8 @@ def _run(arguments: list[str], call: Callable[[], int] | None) -> int:
         _complain(f"unknown: {error}" if is_gap else str(error))
         return UNKNOWN if is_gap else WRONG_INPUT
     except BrokenPipeError:
-        _discard_output()
         return BROKEN_PIPE
     except OSError as error:
-        if error.filename is None:  # standard output has no name
-            _discard_output()
         _complain(f"{error.filename or 'cannot write output'}: {error.strerror}")
         return WRONG_INPUT
     except KeyboardInterrupt as error:
@@ -170,9 +168,13 @@ def _short_warnings() -> Iterator[None]:
         yield
 
 
-def _discard_output() -> None:
-    """Print nothing more: Python flushes once more at exit, which would fail again."""
-    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+def _discard_unwritable_output() -> None:
+    """Python flushes both streams at exit, and changes the exit code to 120 if that fails."""
+    for stream in (sys.stdout, sys.stderr):
+        try:
+            stream.flush()
+        except OSError:
+            os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
 
 
 def _complain(sentence: str) -> None:

@@ -1,12 +1,10 @@
 """`paxos-des sweep`: run every combination of some scenario keys, and draw what clients see."""
 
-import shutil
-import sys
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from math import ceil, floor, inf, isinf, isnan, log10
+from math import ceil, floor, isinf, isnan, log10
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -15,6 +13,7 @@ from paxos_des.cli.console import (
     EXIT_CODES,
     file_for,
     is_standard_output,
+    output_width,
     print_command,
     print_json,
     print_table,
@@ -330,7 +329,7 @@ def _why_unserved(points: Sequence[Point]) -> Iterator[str]:
 
 def _print_columns(columns: list[list[str]], keys: int) -> None:
     """Print a table. What a terminal would cut off follows below, beside the varied keys again."""
-    room = shutil.get_terminal_size().columns if sys.stdout.isatty() else inf
+    room = output_width()
     if any(_width(*columns[:keys], one) > room for one in columns[keys:]):
         for row in range(1, len(columns[0])):  # the keys leave no room: a line for each cell
             print_table((one[0], one[row]) for one in columns)

@@ -525,6 +525,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 network.append(f"{100 * share:.3g} % {outcome}")
         if self.bandwidth.bits_per_s is not None:
             network.append(f"bandwidth {self.bandwidth.text}")
+        network += ["adversarial pump"] if self.pump == "adversarial" else []
         faults = [f"{pluralize(len(self.faults), 'fault')} at fixed times"] if self.faults else []
         if self.has_script:
             faults = [f"a script of {pluralize(len(self.faults), 'fault')}"]

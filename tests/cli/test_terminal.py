@@ -26,6 +26,41 @@ def test_output_fits_the_terminal(columns: int, arguments: tuple[str, ...]) -> N
     assert max(map(len, lines)) <= columns
 
 
+@pytest.mark.parametrize("environment", [{"TERM": "dumb"}, {"COLUMNS": "0"}], ids=["dumb", "zero"])
+def test_output_uses_the_real_width_of_any_terminal(environment):
+    lines = at_a_terminal(120, "scenarios", NO_COLOR="1", **environment).splitlines()
+
+    assert 100 < max(map(len, lines)) <= 120
+
+
+@pytest.mark.parametrize(
+    ("command", "code", "pages"),
+    [
+        ("run duel", 141, 0),
+        ("run no-such-scenario", 2, 0),
+        ("fuzz duel --protocol accept-below-promise --max-failures 1 --jobs 1 --out .", 141, 1),
+    ],
+    ids=["passing", "invalid", "failing"],
+)
+def test_a_closed_pipe_is_not_a_violation_and_loses_no_files(command, code, pages, tmp_path):
+    reader, writer = os.pipe()
+    os.close(reader)
+    with os.fdopen(writer, "w") as pipe:
+        exit_code = subprocess.call(
+            [sys.executable, "-m", "paxos_des", *command.split()],
+            stdout=pipe, stderr=pipe, cwd=tmp_path, env={**os.environ, "PYTHONUNBUFFERED": ""},
+        )  # fmt: skip
+
+    assert (exit_code, len(list(tmp_path.glob("*.html")))) == (code, pages)
+
+
+@pytest.mark.parametrize("pump", ["plain", "adversarial"])
+def test_a_run_names_the_adversarial_pump(pump):
+    printed = in_process("run", "duel", "--set", f"pump={pump}")[1]
+
+    assert ("adversarial pump" in printed) == (pump == "adversarial")
+
+
 def test_verdicts_have_colours_at_a_terminal_alone() -> None:
     assert "\x1b[1;31mviolated\x1b[0m" in at_a_terminal(80, *BROKEN)
     assert "\x1b" not in at_a_terminal(80, *BROKEN, NO_COLOR="1")
