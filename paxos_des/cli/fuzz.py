@@ -60,8 +60,8 @@ from paxos_des.search.fuzzing.five_nodes import FIVE
 from paxos_des.search.fuzzing.fuzz import ALL_SEEDS, results_folder
 from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
 from paxos_des.search.fuzzing.next_searches import (
+    advisory_command,
     command_for_bugs,
-    five_nodes_command,
     is_unsafe_elsewhere,
     safety_command,
 )
@@ -82,7 +82,7 @@ _TAKES_NO_REQUESTS = (
 )
 _DECLARE_SIZES = (
     "The exit code ignores this, as the code may be written for three nodes. If it is, write "
-    "cluster_sizes = (3,) in its class. If five have to work too, write cluster_sizes = (3, 5)."
+    "cluster_sizes = (3,) in its class. Otherwise, list the sizes that must work, such as (3, 4, 5)."
 )
 _OVERRIDE = "an override is one delay, loss or fault that is added to the scenario"
 _TO_EXPLAIN = "To shrink and explain the first schedule that was"
@@ -288,9 +288,10 @@ def _write(report: FuzzReport, words: Sequence[str]) -> None:
 def _print_advice(report: FuzzReport, words: Sequence[str]) -> None:
     """Print what the search has shown apart from its bugs, and what to do about that."""
     scenario = report.scenario
-    if report.with_five_nodes is not None and not report.bugs:
-        print_text("", f"With {FIVE} nodes, {report.with_five_nodes.check} is violated.")
-        print_command("To shrink and explain it", five_nodes_command(report, words))
+    if not report.bugs:
+        for nodes, violation in report.advisory_violations.items():
+            print_text("", f"With {nodes} nodes, {violation.check} is violated.")
+            print_command("To shrink and explain it", advisory_command(report, nodes, words))
         print_text("", _DECLARE_SIZES)
     if report.no_contact:
         print_text("", f"This says nothing about a cluster, because {NO_CONTACT}.")
@@ -518,7 +519,8 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "never_ran": report.never_ran,
         "never_sent": report.never_sent,
         "cluster": {group: sorted(sizes) for group, sizes in report.sizes.items()},
-        "five_nodes": _five_nodes_document(report, words),
+        "five_nodes": _advisory_document(report, FIVE, words),
+        "advisory": [_advisory_document(report, nodes, words) for nodes in report.advisory_runs],
         "errors": report.errors,
         "gap": report.gap,
         "ended": report.ended,
@@ -560,15 +562,18 @@ def _safety_document(report: FuzzReport, words: Sequence[str]) -> dict[str, Any]
     }
 
 
-def _five_nodes_document(report: FuzzReport, words: Sequence[str]) -> dict[str, Any] | None:
-    if not report.runs_with_five_nodes:
+def _advisory_document(
+    report: FuzzReport, nodes: int, words: Sequence[str]
+) -> dict[str, Any] | None:
+    if not report.advisory_runs[nodes]:
         return None
-    violation = report.with_five_nodes
+    violation = report.advisory_violations.get(nodes)
     return {
-        "runs": report.runs_with_five_nodes,
+        "nodes": nodes,
+        "runs": report.advisory_runs[nodes],
         "check": violation and violation.check,
         "what": violation and violation.message,
-        "command": violation and five_nodes_command(report, words),
+        "command": violation and advisory_command(report, nodes, words),
     }
 
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 import numpy as np
 
 from paxos_des.search.failures.failure import SCHEDULES_BEFORE, Failure
+from paxos_des.search.fuzzing.five_nodes import ADVISORY_SIZES, FIVE
 from paxos_des.search.fuzzing.report import FuzzReport, Undecided
 from paxos_des.search.fuzzing.worker import BYTES_PER_BEHAVIOUR, Chunk, Finding
 
@@ -46,7 +47,7 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
 
 
 def _count_further_findings(report: FuzzReport, chunk: Chunk, stop: int) -> None:
-    """Add what is no violation of the search: missed deadlines, and violations with five nodes."""
+    """Add what is no violation of the search: missed deadlines, and advisory violations."""
     for one in chunk.stuck:
         if one.seed < stop:
             report.stuck += 1
@@ -55,9 +56,10 @@ def _count_further_findings(report: FuzzReport, chunk: Chunk, stop: int) -> None
         if one.seed < stop:
             report.late += 1
             report.first_late = report.first_late or one
-    for violation in chunk.with_five_nodes:
+    for violation in chunk.advisory:
         if violation.after_seed < stop:
-            report.with_five_nodes = report.with_five_nodes or violation
+            report.advisory_violations.setdefault(violation.nodes, violation)
+    report.with_five_nodes = report.advisory_violations.get(FIVE)
 
 
 def _add_flags(report: FuzzReport, flags: dict[str, Counter[str]]) -> None:
@@ -67,7 +69,10 @@ def _add_flags(report: FuzzReport, flags: dict[str, Counter[str]]) -> None:
     for name, schedules in (+flags["sizes"]).items():
         group, size_of_group = name.split()
         report.sizes.setdefault(group, Counter())[int(size_of_group)] = schedules
-    report.runs_with_five_nodes = flags["further runs"].total()
+    for nodes in ADVISORY_SIZES:
+        if runs := flags["advisory runs"][str(nodes)]:
+            report.advisory_runs[nodes] = runs
+    report.runs_with_five_nodes = report.advisory_runs[FIVE]
     report.untried_sends = set(flags["untried"])
     no_contact = flags["no contact"]
     if 0 < no_contact.total() == report.schedules - len(report.errors):

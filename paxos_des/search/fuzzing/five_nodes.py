@@ -1,8 +1,9 @@
-"""Further runs with five nodes, for a protocol that does not say which sizes it allows.
+"""Advisory runs with five and four nodes, for a protocol that declares no `cluster_sizes`.
 
-Some bugs need five nodes: with three, a fast quorum is all of them. But the code may be written for
-three, so these runs count for no verdict, and take no seed from the search. They are those of a
-search of the preset with `nodes=5`, so a command can repeat them.
+Some bugs need five nodes (with three, a fast quorum is all of them), and some need an even number
+(two halves need not intersect). But the code may be written for three, so these runs never affect
+the verdict, and take no seed from the search. A search of the preset with `nodes` set to the same
+size reproduces them.
 """
 
 from contextlib import suppress
@@ -16,42 +17,52 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.coverage_guided import START_EVENTS, CoverageGuided
 
 FIVE = 5
+ADVISORY_SIZES = (FIVE, 4)
 OTHER_WORK = 7
-"""The schedules of the search get so many times as many events."""
+"""The schedules of the search get this many times as many events as each advisory size."""
 FIRST_AFTER = 8
 """So many seeds of a round come before the first such run. They find the easy bugs."""
 
 
-class WithFiveNodes(msgspec.Struct, frozen=True):
-    """A violation with five nodes."""
+class AdvisoryViolation(msgspec.Struct, frozen=True):
+    """A violation in an advisory run."""
 
     after_seed: int  # the schedule of the search after which its run was made
     check: str
     message: str
-    seeds: tuple[int, int]  # a search of this range with `nodes=5` ends with its run
+    seeds: tuple[int, int]  # a search of this range with these `nodes` ends with its run
+    nodes: int = FIVE
 
 
-def with_five_nodes(scenario: Scenario) -> Scenario | None:
-    """Return the scenario of these runs; None if there are none. The user's own faults are meant
-    for the nodes that the scenario has.
+WithFiveNodes = AdvisoryViolation  # the released name
+
+
+def advisory_scenarios(scenario: Scenario) -> dict[int, Scenario]:
+    """Return the scenario for each advisory size. There are none if the user has configured faults,
+    because those are meant for the original cluster.
     """
     kinds = list(scenario.definition.kinds.values())
     if len(kinds) != 1 or declared_sizes(kinds[0]):
-        return None
+        return {}
     if "nodes" in scenario.given_keys or scenario.has_outages:
-        return None
-    with suppress(ScenarioError):  # other keys may need three nodes
-        return scenario.replace(nodes=FIVE)
-    return None
+        return {}
+    scenarios = {}
+    for nodes in ADVISORY_SIZES:
+        with suppress(ScenarioError):  # other keys may need three nodes
+            scenarios[nodes] = scenario.replace(nodes=nodes)
+    return scenarios
 
 
-class FiveNodes:
+class AdvisoryRuns:
     """Makes a run after some schedules of a round, until either has a violation.
 
     `first_round` is the most seeds that the first round of a search has.
     """
 
-    def __init__(self, scenario: Scenario, checks: tuple[str, ...], first_round: int) -> None:
+    def __init__(
+        self, nodes: int, scenario: Scenario, checks: tuple[str, ...], first_round: int
+    ) -> None:
+        self.nodes = nodes
         self._strategy = CoverageGuided(scenario, checks)
         self._seeds_max = min(first_round, self._strategy.round_size)
         self.start_round(0)
@@ -70,7 +81,7 @@ class FiveNodes:
             not self._is_over and self._events_owed > 0 and seed >= self._first_seed + FIRST_AFTER
         )
 
-    def run(self, after_seed: int) -> WithFiveNodes | None:
+    def run(self, after_seed: int) -> AdvisoryViolation | None:
         """Make the next run, and return its violation."""
         if self._next_seed == self._first_seed + self._seeds_max:
             self._strategy.start_round()
@@ -86,4 +97,4 @@ class FiveNodes:
             return None
         self._is_over = True
         seeds = self._first_seed, self._next_seed
-        return WithFiveNodes(after_seed, violation.check, violation.message, seeds)
+        return AdvisoryViolation(after_seed, violation.check, violation.message, seeds, self.nodes)

@@ -49,7 +49,6 @@ from paxos_des.search.failures import Failure, check_size
 from paxos_des.search.fuzzing.counts import count_chunks, with_schedules_noted
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.dispatcher import Dispatcher
-from paxos_des.search.fuzzing.five_nodes import FIVE
 from paxos_des.search.fuzzing.journal import Journal
 from paxos_des.search.fuzzing.report import DEFAULT_SEEDS, Bug, FuzzProgress, FuzzReport
 from paxos_des.search.fuzzing.safety_search import (
@@ -426,9 +425,9 @@ class _Fuzzer:
     def _process(self, chunk: Chunk) -> None:
         """Keep the results of a chunk, and process its failures, until one ends the search."""
         plain = [msgspec.structs.replace(one, replay=None, drawn=None) for one in chunk.findings]
-        if chunk.with_five_nodes and not any(one.with_five_nodes for one in self.chunks):
-            check = chunk.with_five_nodes[0].check
-            self.tell(f"{check} is violated with {FIVE} nodes, in a run beside the search")
+        if chunk.advisory and not any(one.advisory for one in self.chunks):
+            first = chunk.advisory[0]
+            self.tell(f"{first.check} is violated with {first.nodes} nodes, in an advisory run")
         self.chunks.append(msgspec.structs.replace(chunk, findings=plain))
         for finding in chunk.findings:
             if finding.seed >= self._stop:

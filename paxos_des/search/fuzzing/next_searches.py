@@ -4,7 +4,6 @@ from collections.abc import Sequence
 
 from paxos_des.checks.suite import SAFETY
 from paxos_des.search.failures.shell_commands import check_options, shell_command
-from paxos_des.search.fuzzing.five_nodes import FIVE
 from paxos_des.search.fuzzing.report import DEFAULT_SEEDS, FuzzReport
 from paxos_des.search.fuzzing.strategies import DEFAULT
 
@@ -32,12 +31,11 @@ def safety_command(report: FuzzReport, words: Sequence[str], *more: str) -> str:
     return _search(report, words, f"{start}:{stop}" if start else str(stop), "--max-failures", "1")
 
 
-def five_nodes_command(report: FuzzReport, words: Sequence[str]) -> str:
-    """Return the command whose search ends with the violation with five nodes."""
-    assert report.with_five_nodes is not None, report.outcome
-    start, stop = report.with_five_nodes.seeds
+def advisory_command(report: FuzzReport, nodes: int, words: Sequence[str]) -> str:
+    """Return the command whose search ends with the violation at an advisory cluster size."""
+    start, stop = report.advisory_violations[nodes].seeds
     options = check_options(report.named_checks)
-    options += ["--set", f"nodes={FIVE}", "--seeds", f"{start}:{stop}"]
+    options += ["--set", f"nodes={nodes}", "--seeds", f"{start}:{stop}"]
     return shell_command("fuzz", report.scenario.definition.preset, *words, *options)
 
 

@@ -32,7 +32,7 @@ from paxos_des.search.failures.shell_commands import (
     words_of_stall,
 )
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
-from paxos_des.search.fuzzing.five_nodes import FIVE, WithFiveNodes
+from paxos_des.search.fuzzing.five_nodes import FIVE, AdvisoryViolation
 from paxos_des.search.fuzzing.strategies import strategy_class, varied_keys
 from paxos_des.search.fuzzing.strategies.many_scenarios import drawn_keys
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable, pct_bound
@@ -128,10 +128,13 @@ class FuzzReport:
     first_late: StuckSchedule | None = None  # the first of these
     sizes: dict[str, Counter[int]] = field(default_factory=dict)
     """By group and number of its nodes: number of schedules."""
-    runs_with_five_nodes: int = 0  # number of [further runs](fuzzing.md#cluster-sizes)
-    with_five_nodes: WithFiveNodes | None = None
-    """The first violation in those runs, with its `check` and its `message`. It does not change the
-    verdict."""
+    advisory_runs: Counter[int] = field(default_factory=Counter, kw_only=True)
+    """By cluster size: number of [advisory runs](fuzzing.md#cluster-sizes)."""
+    advisory_violations: dict[int, AdvisoryViolation] = field(default_factory=dict, kw_only=True)
+    """By cluster size: the first violation in those runs, with its `check` and its `message`. It
+    does not change the verdict."""
+    runs_with_five_nodes: int = 0  # `advisory_runs[5]`
+    with_five_nodes: AdvisoryViolation | None = None  # `advisory_violations.get(5)`
     situations: Counter[str] = field(default_factory=Counter)
     """By situation, such as "restarts": number of schedules that had it."""
     undecided: dict[str, list[int]] = field(default_factory=dict)
@@ -187,7 +190,7 @@ class FuzzReport:
             f"{head}, {counts}",
             self.about_safety and self.about_safety.replace(_SHOWN_RUN, "it"),
             self.safety.message if self.safety else None,
-            self.about_five_nodes,
+            *map(self._about_size, self.advisory_runs),
             *map(str, self.bugs),
             self.difference,
             self.no_contact,
@@ -214,12 +217,12 @@ class FuzzReport:
         found = []
         if self.stuck:
             found.append(f"stuck in {self.stuck:,} of {pluralize(self.schedules, 'schedule')}")
-        if self.with_five_nodes is not None:
-            found.append(f"violated with {FIVE} nodes")
+        if sizes := sorted(self.advisory_violations, reverse=True):
+            found.append("violated " + " and ".join(f"with {nodes} nodes" for nodes in sizes))
         if not found or self.verdict == "violated":
             return self.verdict
         start = "safe" if self.stuck else "ok"
-        if self.with_five_nodes is not None:
+        if sizes:
             start += f" with {DEFAULT_NODES} nodes"
         start = f"{start}, but" if self.verdict == "ok" else "unknown, and"
         return f"{start} {', and '.join(found)}"
@@ -227,9 +230,12 @@ class FuzzReport:
     @property
     def about_five_nodes(self) -> str | None:
         """The violation with five nodes, in words; None if there is none, or there are bugs."""
-        if (violation := self.with_five_nodes) is None or self.bugs:
+        return self._about_size(FIVE)
+
+    def _about_size(self, nodes: int) -> str | None:
+        if (violation := self.advisory_violations.get(nodes)) is None or self.bugs:
             return None
-        return f"With {FIVE} nodes, {violation.check} is violated: {violation.message}"
+        return f"With {nodes} nodes, {violation.check} is violated: {violation.message}"
 
     @property
     def cluster(self) -> str:
@@ -241,8 +247,8 @@ class FuzzReport:
             groups.append(start + pluralize(largest, group))
         has_lists = any(len(sizes) > 1 for sizes in self.sizes.values())
         text = ("; " if has_lists else ", ").join(groups)
-        if self.runs_with_five_nodes:
-            text += f"; {FIVE} nodes in {pluralize(self.runs_with_five_nodes, 'further run')}"
+        for nodes, runs in self.advisory_runs.items():
+            text += f"; {nodes} nodes in {pluralize(runs, 'advisory run')}"
         return text
 
     @property

@@ -29,7 +29,7 @@ from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, no
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
 from paxos_des.search.fuzzing.default_search import default_strategy, is_searched_as_run
-from paxos_des.search.fuzzing.five_nodes import FiveNodes, WithFiveNodes, with_five_nodes
+from paxos_des.search.fuzzing.five_nodes import AdvisoryRuns, AdvisoryViolation, advisory_scenarios
 from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, scenario_to_save, schedule_to_save
 from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
 from paxos_des.search.fuzzing.strategies.many_scenarios import DrawnScenarios
@@ -114,7 +114,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     findings: list[Finding] = []
     stuck: list[StuckSchedule] = []
     late: list[StuckSchedule] = []
-    with_five_nodes: list[WithFiveNodes] = []
+    advisory: list[AdvisoryViolation] = []
     files: Hashes = {}
     """The hashes of the user's files on which the results depend, without those of earlier chunks
     of the same worker."""
@@ -196,8 +196,11 @@ class Worker:
             self._strategy = default_strategy(config.scenario, checks)
         else:
             self._strategy = make_strategy(config.strategy, config.scenario, checks)
-        five = with_five_nodes(config.scenario) if config.is_default else None
-        self._five_nodes = five and FiveNodes(five, checks, FIRST_ROUND)
+        advisory = advisory_scenarios(config.scenario) if config.is_default else {}
+        self._advisory = [
+            AdvisoryRuns(nodes, scenario, checks, FIRST_ROUND)
+            for nodes, scenario in advisory.items()
+        ]
         self._failures: Counter[tuple[str, ...]] = Counter()
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
@@ -250,7 +253,7 @@ class Worker:
 
     def attempt_again(self, seed: int) -> tuple[Attempt, tuple[Choice, ...]]:
         """Return what a search has tried for a seed, and the schedule that it would save."""
-        self._five_nodes = None  # no schedule depends on those runs
+        self._advisory = []  # no schedule depends on those runs
         with quiet_nodes():
             if done := self.place_in_round(seed):
                 self._try(range(seed - done, seed))
@@ -289,8 +292,8 @@ class Worker:
             if self._learner is not None and self.place_in_round(seed) == 0:
                 self._learner.start_round()
                 self._failures.clear()
-                if self._five_nodes is not None:
-                    self._five_nodes.start_round(seed)
+                for runs in self._advisory:
+                    runs.start_round(seed)
             yield seed
             if time.time() >= ends_at:
                 return
@@ -301,7 +304,7 @@ class Worker:
         findings: list[Finding] = []
         stuck: list[StuckSchedule] = []
         late: list[StuckSchedule] = []
-        with_five: list[WithFiveNodes] = []
+        advisory: list[AdvisoryViolation] = []
         steps = 0
         flags: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
         exceptions = {}
@@ -326,7 +329,7 @@ class Worker:
                 exceptions[seed] = dict(attempt.tolerated), dict(attempt.logged)
             _add_flags(flags, self._flags(attempt), seed)
             self._unsent.note_sent(attempt.sent)
-            with_five += self._try_five_nodes(seed, attempt, flags["further runs"])
+            advisory += self._try_advisory_sizes(seed, attempt, flags["advisory runs"])
             if missed := attempt.stall or attempt.late:
                 schedule = StuckSchedule(seed, missed.message, attempt.scenario.to_dict())
                 (stuck if attempt.stall else late).append(schedule)
@@ -346,22 +349,24 @@ class Worker:
             findings=findings,
             stuck=stuck,
             late=late,
-            with_five_nodes=with_five,
+            advisory=advisory,
             flags={subject: _digits(found, seeds) for subject, found in flags.items()},
             exceptions=exceptions,
             is_late=time.time() >= ends_at,
         )
 
-    def _try_five_nodes(
+    def _try_advisory_sizes(
         self, seed: int, attempt: Attempt, seeds_with_run: dict[str, set[int]]
-    ) -> list[WithFiveNodes]:
-        """Make a run with five nodes if one is due after a schedule. Return its violation."""
-        violation = None
-        if self._five_nodes is not None and self._five_nodes.is_due(seed, attempt):
-            with suppress(TimeIsUp), watching_calls("nothing"):
-                violation = self._five_nodes.run(seed)
-                seeds_with_run["five nodes"].add(seed)
-        return [] if violation is None else [violation]
+    ) -> list[AdvisoryViolation]:
+        """Make the advisory runs that are due after a schedule, and return their violations."""
+        violations = []
+        for runs in self._advisory:
+            if runs.is_due(seed, attempt):
+                with suppress(TimeIsUp), watching_calls("nothing"):
+                    if violation := runs.run(seed):
+                        violations.append(violation)
+                    seeds_with_run[str(runs.nodes)].add(seed)
+        return violations
 
     def _flags(self, attempt: Attempt) -> dict[str, Iterable[str]]:
         """Return what a report counts once for each run, by subject."""

@@ -20,7 +20,7 @@ from paxos_des import Node
 
 class Member(Node):
     def on_request(self, request):
-        assert len(self.nodes) == 3 or self.random.random() < 0.9
+        assert len(self.nodes) != 5 or self.random.random() < 0.9
         self.reply(request)
 """
 FEW = {"requests": 3, "nemesis": "none"}
@@ -32,8 +32,8 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def write(more=""):
-    Path("mine.py").write_text(FOR_THREE + more, encoding="utf-8")
+def write(more="", source=FOR_THREE):
+    Path("mine.py").write_text(source + more, encoding="utf-8")
 
 
 class Echo(Node):
@@ -64,6 +64,25 @@ def test_a_violation_with_five_nodes_is_in_the_first_line_and_its_command_ends_w
     assert again["failures"][0]["what"] == five["what"]
 
 
+@pytest.mark.parametrize(
+    ("safe", "ending"), [((3, 5), "4 nodes"), ((3,), "5 nodes and with 4 nodes")]
+)
+def test_a_violation_with_an_even_size_is_advisory_and_reproducible(safe, ending):
+    write(f"        assert len(self.nodes) in {safe}\n", FOR_THREE.replace("0.9", "1"))
+    search = *SEARCH, "--set", "requests=1", "--seeds", "10"
+
+    code, printed, _ = in_process(*search)
+
+    assert code == 0
+    assert printed.splitlines()[0].endswith(f"ok with 3 nodes, but violated with {ending}")
+    found = json.loads(in_process(*search, "--json")[1])
+    five, four = found["advisory"]
+    assert five == found["five_nodes"]
+    assert (five["check"] is None) == (5 in safe)
+    assert "nodes=4" in four["command"]
+    assert in_process(*shlex.split(four["command"])[1:], "--no-shrink", "--jobs", "1")[0] == 1
+
+
 @pytest.mark.parametrize(("sizes", "code"), [("(3,)", 0), ("3", 0), ("(3, 5)", 1)])
 def test_declared_sizes_end_the_further_runs_and_count(sizes, code):
     write(f"    cluster_sizes = {sizes}\n")
@@ -81,7 +100,12 @@ def test_further_runs_change_no_schedule_and_take_a_small_share():
 
     assert (with_five.behaviours, with_five.steps) == (without.behaviours, without.steps)
     assert 0 < with_five.runs_with_five_nodes <= 60 / 6
-    assert with_five.cluster == f"3 nodes; 5 nodes in {with_five.runs_with_five_nodes} further runs"
+    five, four = with_five.advisory_runs[5], with_five.advisory_runs[4]
+    assert 0 < four <= 60 / 6
+    assert (
+        with_five.cluster
+        == f"3 nodes; 5 nodes in {five} advisory runs; 4 nodes in {four} advisory runs"
+    )
     assert without.cluster == "3 nodes"
 
 
