@@ -200,20 +200,20 @@ def read_history(
 ) -> ClientHistory:
     """Read a client history.
 
-    The result's `check()` tells in `verdict` and `message` whether the history is linearizable.
+    Call `check()` on the result to get a linearizability `verdict` and `message`.
 
     Parameters
     ----------
     path
-        Jepsen's log, or a file with EDN or JSON.
+        A Jepsen log, or an EDN or JSON file.
     model
-        The name of a built-in model, or a function. By default, the operations tell the model.
+        A built-in model's name, or a function. By default, it is inferred from the operations.
     initial
-        The first value, in JSON or EDN.
+        The initial value, in JSON or EDN.
     timed_out
         With "ended", an operation takes effect before its `info`, or never.
     per_key
-        Promises that in your model no key affects another, so that each is checked alone.
+        Declares that your model's keys are independent, so each is checked separately.
     """
     if timed_out not in ("pending", "ended"):
         raise InputError(mismatch("--timed-out", "pending or ended", describe_input(timed_out)))

@@ -159,7 +159,7 @@ TO_ITSELF = LinkConfig(Constant(1))
 
 @old_attributes("fail", "heal", "crash", "restart", "pause", "resume", world="env")
 class Cluster:
-    """The machines, links and faults of a scenario, in an environment of their own.
+    """A scenario's machines, links and faults, in their own SimPy environment.
 
     See [The cluster in SimPy](simpy.md).
 
@@ -237,7 +237,7 @@ class Cluster:
 
     @property
     def processes(self) -> ProcessTable:
-        """The SimPy processes that the nodes have now, by name."""
+        """The nodes' current SimPy processes, by name."""
         return ProcessTable(self.machines)
 
     def histories(self) -> dict[NodeId, LeaderHistory]:

@@ -183,9 +183,9 @@ class StoredLog(list[Any]):
 
 
 class Storage(StoredMap):
-    """What a node keeps when it crashes: a dict from names to values. Each change is one write.
+    """A persistent dict with string keys, which survives crashes. Each change is one write.
 
-    Values must not change once they are stored.
+    Stored values must not be mutated.
     """
 
     __slots__ = ()
@@ -231,8 +231,8 @@ class Storage(StoredMap):
             dict.__delitem__(self, name)
 
     def update(self, *content: Any, **named: Any) -> None:
-        """Set several items in one write. For the name of a map or a log, this replaces its
-        content.
+        """Set several items in one atomic write. Assigning to a map or log replaces its
+        contents.
         """
         self._store(call_for_user(dict, *content, **named))
 
@@ -248,7 +248,7 @@ class Storage(StoredMap):
             self._node.host.write(tuple(changes))
 
     def map(self, name: str) -> StoredMap:
-        """Return a dict of which each change is one write."""
+        """Return a persistent dict in which each change is one write."""
         found = self.get(name, {}) if type(name) is str else call_for_user(self.get, name, {})
         if not isinstance(found, StoredMap):
             try:
@@ -260,7 +260,7 @@ class Storage(StoredMap):
         return found
 
     def log(self, name: str) -> StoredLog:
-        """Return a list that is cheap to append to, and to cut at its end."""
+        """Return a persistent list that is cheap to append to and truncate."""
         found = self.get(name, ()) if type(name) is str else call_for_user(self.get, name, ())
         if not isinstance(found, StoredLog):
             found = StoredLog(self._node, name, _entries(name, found))

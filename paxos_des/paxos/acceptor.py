@@ -31,11 +31,11 @@ NOBODY = -1
 class Acceptor(Node):
     """Votes for proposals, and promises not to vote below a ballot.
 
-    A slot is bound by the highest of three ballots: the promise for all slots (to stable leaders),
-    the one for this slot, and the own vote there.
+    In each slot, it honours the highest of three ballots: its promise for all slots (made to stable
+    leaders), its promise for that slot, and its vote in that slot.
 
-    All slots below `truncated_below` have chosen values, and it has deleted its promises and votes
-    there. It takes no part in these slots, because it could undo a choice.
+    Slots below `truncated_below` are decided, and their promises and votes have been deleted. The
+    acceptor no longer participates in them, because doing so could overturn a decision.
     """
 
     def __init__(

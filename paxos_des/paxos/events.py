@@ -11,7 +11,7 @@ __all__ = ["ApplyEvent", "InstallEvent", "Phase1CompleteEvent", "SnapshotEvent",
 class Phase1CompleteEvent(
     TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="phase1-complete"
 ):
-    """A leader has a phase-1 quorum, and uses these promises: for one slot, or for all from one."""
+    """A leader completed phase 1 with these promises, for one slot or from a given slot onwards."""
 
     ballot: Ballot
     promises: tuple[NodeId, ...]

@@ -47,7 +47,7 @@ class Accept(Message, frozen=True, gc=False):
 
 
 class Accepted(Message, frozen=True, gc=False):
-    """Phase 2b: tells of a vote."""
+    """Phase 2b: announces a vote."""
 
     IDENTITY = ("slot", "ballot")
 
@@ -57,7 +57,7 @@ class Accepted(Message, frozen=True, gc=False):
 
 
 class Nack(Message, frozen=True, gc=False):
-    """Refuses a `Prepare` or `Accept` of `ballot`, for a promise to `promised`, or for a lease."""
+    """Rejects a `Prepare` or `Accept` for `ballot`, because of the `promised` ballot or a lease."""
 
     ballot: Ballot  # the refused ballot
     promised: Ballot  # the ballot that the acceptor has promised
@@ -66,8 +66,8 @@ class Nack(Message, frozen=True, gc=False):
 
 
 class Heartbeat(Message, frozen=True, gc=False):
-    """The sender takes itself for the primary, and has learned all slots below `learned`. It has
-    become primary with `ballot`, if ballots decide elections.
+    """Announces that the sender is primary and has learned all slots below `learned`. With
+    ballot-based elections, `ballot` is the one in which it became primary.
     """
 
     IDENTITY = ()

@@ -160,7 +160,7 @@ class PaxosSettings(ProtocolSettings):
     """Number of leaders. Each is a proposer and a learner. The one that proposes is the *primary*.
     """
     standby_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
-    """Number of further acceptors, which take part once a reconfiguration adds them."""
+    """Number of spare acceptors, which participate once a reconfiguration adds them."""
     failed_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
     """Number of acceptors that fail."""
     failed_leaders: Annotated[int, Meta(ge=0, le=100)] = 0
@@ -172,17 +172,17 @@ class PaxosSettings(ProtocolSettings):
     With `per-slot`, it runs phase 1 for each slot.
     """
     reconfigurations: tuple[Change, ...] = ()
-    """List of changes of the acceptors. Each has a time `at`, and `add = "acceptor-5"`,
+    """List of membership changes, each with a time `at` and one of `add = "acceptor-5"`,
     `remove = "acceptor-0"` or `replace = ["acceptor-0", "acceptor-5"]`.
     """
     reconfiguration_lag: Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"] = "never"
     """Number of slots after which a chosen reconfiguration takes effect."""
     window: Count = 100
-    """Largest number of slots in which the primary proposes at once, with `phase1 = "stable"`."""
+    """Pipelining limit: the maximum number of slots in flight, with `phase1 = "stable"`."""
     batch_size: Annotated[int, Meta(ge=1, le=10_000)] = 1
-    """Largest number of requests in one slot."""
+    """Maximum number of requests per slot."""
     batch_wait_us: parse.DurationOrZero = 1_000
-    """Longest time for which the primary holds a request back to fill a batch."""
+    """Maximum time that the primary delays a request to fill a batch."""
     quorums: AnyQuorums = QuorumConfig()
     """Which sets of acceptors are quorums: any `majority`; with `flexible 4 2`, any 4 in phase 1
     and any 2 in phase 2; with `grid ROWS COLUMNS`, a row in phase 1 and a column in phase 2.
@@ -197,33 +197,33 @@ class PaxosSettings(ProtocolSettings):
     heartbeat_interval_us: Duration = 1_000_000
     """Time between two heartbeats."""
     heartbeat_timeout: AnyDelay = Constant(2_000_000)
-    """Time without a heartbeat after which another leader takes over, written like `delay`. It is
-    drawn anew after each heartbeat.
+    """Election timeout: how long a leader waits for a heartbeat before taking over. Written like
+    `delay`, and resampled after each heartbeat.
     """
     elections: Literal["highest-index", "highest-ballot"] = "highest-index"
     """Which primary the other leaders follow if there are several: the one with the
     `highest-index`, or the one with the `highest-ballot`.
     """
     retransmit_timeout_us: Duration = 500_000
-    """Time after which a leader resends an unanswered message. One can wait up to twice as long."""
+    """How long a leader waits before resending an unanswered message. The actual wait can be up to
+    twice this.
+    """
     backoff_min_us: Duration = 10_000
-    """Shortest time for which a leader waits after a rejection, before it tries a higher ballot. It
-    doubles with each rejection.
+    """Minimum back-off before a rejected leader tries a higher ballot. Doubles with each
+    rejection.
     """
     backoff_max_us: Duration = 50_000
-    """Longest time for which a leader waits after a rejection. It doubles too."""
+    """Maximum back-off after a rejection. Also doubles."""
     gap_timeout_us: Duration = 1_000_000
     """Time after which the primary fills a gap in its log with a no-op."""
     catch_up_interval_us: Duration = 500_000
-    """Time between two attempts of a leader to get values that it missed."""
+    """Interval between a leader's attempts to fetch values it missed."""
     catch_up_batch: Annotated[int, Meta(ge=1, le=10**6)] = 500
-    """Largest number of missed values that a leader gets in one message."""
+    """Maximum number of values per catch-up message."""
     snapshot_interval: Count | Literal["never"] = "never"
-    """Number of slots between two snapshots."""
+    """Number of slots between snapshots. Enables log compaction."""
     peer_timeout_us: Duration = 10_000_000
-    """Slots are deleted from the log only when all leaders have a snapshot of them. A leader that
-    has been silent for this time does not count.
-    """
+    """How long a leader can be silent before log compaction stops waiting for its snapshot."""
     reads: Literal["log", "lease"] = "log"
     """With `log`, a read takes a slot, like a write. With `lease`, a primary that holds a lease
     answers reads from its own state.

@@ -29,7 +29,7 @@ NULL_BALLOT = Ballot(0, -1)
 
 
 class Vote(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """One acceptor's vote (PMMC's pvalue): for this value, in this slot, in this ballot."""
+    """An acceptor's vote for a value in a given slot and ballot, also known as a pvalue."""
 
     slot: Slot  # the place in the log
     ballot: Ballot  # that of the Accept

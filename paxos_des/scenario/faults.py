@@ -62,16 +62,16 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     kind: FaultKind  # `heal-link` is written `heal`, with two names; `heal-all` is `heal = "all"`
     nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
-    """Time after which the fault ends. After `fsync-fails`, the node then restarts. After
-    `corrupt` and `misdirected-write`, it crashes and restarts, to read the damage. By default,
-    `wipe` and `power-loss` take 1 ms, and other faults last until another ends them.
+    """How long the fault lasts. Afterwards, `fsync-fails` restarts the node, while `corrupt` and
+    `misdirected-write` crash and restart it so that it reads the damage. By default, `wipe` and
+    `power-loss` last 1 ms, and other faults last until another fault ends them.
     """
     when: When = "now"
-    """`now`, or at the next write to disk: `before-durable` or `after-durable`. `duration` counts
-    from `at` all the same. `after-send` waits until the node sends a message just before a write,
-    or just after a write has become durable; that needs an `fsync` above 0. The node then crashes,
-    and restarts after 1 ms. Without such a message, it does so at the end of `duration`. If several
-    faults wait for the same write, the node crashes once, and the `duration` that ends last counts.
+    """When to crash: `now`, or during the next disk write (`before-durable` or `after-durable`).
+    `duration` is still measured from `at`. `after-send` requires a nonzero `fsync`, and crashes the
+    node for 1 ms when it sends a message just before a write or just after one becomes durable, or
+    failing that, at the end of `duration`. Faults waiting for the same write cause a single crash,
+    which lasts until the latest of them ends.
     """
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""
@@ -84,15 +84,15 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     interval_us: Duration = 0
     """Time between two repetitions."""
     records_back: Annotated[int, Meta(ge=1, le=10**9)] = 1
-    """Which record is damaged, counted from the last one, which is 1."""
+    """Which record to damage, counting backwards: 1 is the newest."""
     rate_ppm: ClockRate = TRUE_RATE_PPM
-    """Rate of the clock, from 0.1 to 10. A correct clock has 1."""
+    """Clock rate, from 0.1 to 10, where 1 is accurate."""
     types: Annotated[tuple[Text, ...], Meta(min_length=1)] = ()
     """Types of the messages that are lost, such as `Accept`."""
     groups: tuple[tuple[Text, ...], ...] = ()  # of a `partition`
     shape: str = ""  # the name of a `partition`, instead of its groups
     draw: Annotated[int, Meta(ge=0, le=2**53)] = 0
-    """Number that selects one form of a partition with a name."""
+    """A number that selects one of a named partition's possible layouts."""
     state: LastingState = "crash"
     """`crash`: the node is down. `isolated`: it exchanges no messages with other nodes. `mute`: its
     messages to them are lost. `deaf`: their messages to it are lost. `one-link`: only the link to
@@ -104,15 +104,13 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     asks: Text = ""
     """The node that the client asks first."""
     operation: AnyValue | None = None
-    """What the client asks for, such as `["put", "x", 1]`."""
+    """The operation to request, such as `["put", "x", 1]`."""
     on: Trigger | None = None
-    """The [step](scenarios.md#scripts) at which any fault begins, just before the step's message
-    leaves.
-    """
+    """The [step](scenarios.md#scripts) that triggers the fault, just before its message is sent."""
     after: Trigger | None = None
-    """The same, but the message leaves first."""
+    """Like `on`, but just after the message is sent."""
     until: Trigger | None = None
-    """The step at which a fault that lasts ends, just before the step's message leaves."""
+    """The step that ends the fault, just before its message is sent."""
     share: Probability = 0.0
     """Probability that a message is lost."""
 

@@ -56,86 +56,84 @@ class CommonKeys:
     """
 
     name: Text = "custom"
-    """Name in the output; by default, that of the scenario's file."""
+    """Name shown in the output. Defaults to the scenario's file name."""
     protocol: AnyProtocol = DEFAULT_PROTOCOL
     """`multi-paxos`, the name of a built-in bug (a mutant), or your own class: `file.py:Class`.
     `file.py` is enough if it has [only one protocol](nodes.md#running-a-protocol).
     """
     nodes: rules.AnyNodes = rules.NodeCounts()
-    """Number of nodes of your own protocol, or a table with the number in each of its groups."""
+    """Number of nodes in a custom protocol, or a table of sizes by group."""
     params: AnyParams = Params()
     """Table of values for the `params` that your protocol declares."""
     default_random: Literal["per-node", "same"] = "per-node"
-    """What `Node.random` gives in a run without a seed: other numbers for each node and after each
-    restart (`per-node`), or always the `same` numbers.
+    """Whether `Node.random` in an unseeded run differs for each node and restart (`per-node`), or
+    always yields the `same` numbers.
     """
     default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
-    """In a run without a seed, `Node.random` and all random times are drawn with this seed, unless
-    the schedule overrides them. It adds no loss and no fault.
+    """Seed for `Node.random` and for any random times that the schedule does not override, in an
+    otherwise unseeded run. It adds no losses or faults.
     """
     recovery_bound: Literal["off", "on"] = "off"
-    """With `on`, a fault of a schedule is skipped if too few nodes would be left while others
-    recover (`begins_recovery`). A bounded nemesis has that rule too, so shrinking sets this key
-    when it removes one.
+    """With `on`, a scheduled fault is skipped if it would leave too few nodes while others are
+    recovering (`begins_recovery`). Shrinking sets this when it removes a bounded nemesis, which
+    follows the same rule.
     """
     handler_cpu_limit_us: Duration = 3_000_000
-    """CPU time after which a handler of your own protocol counts as endless."""
+    """CPU time after which a custom protocol's handler is treated as an infinite loop."""
     event_limit: Annotated[int, Meta(ge=1, le=10**15)] = 100_000
-    """Largest number of messages or events that your own protocol may cause in one simulated
-    second. More are reported as a storm of messages.
+    """Maximum messages or events per simulated second in a custom protocol. Exceeding it is
+    reported as a message storm.
     """
     stall_max_us: DurationOrZero | None = None
-    """Longest time for which a thread of a `Program` may be held up between two blocking calls, as
-    a busy machine would do. By default, the `stall_max` of the `Program`, or 20 ms.
+    """Maximum time that a `Program` thread may stall between blocking calls, as on a busy machine.
+    Defaults to `Program.stall_max`, or 20 ms.
     """
     program_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, the clocks of a `Program` stand still within an event, log files are discarded,
-    and a failed task or a cycle of locks is judged at once.
+    """With `v1`, a `Program`'s clocks stand still during an event, log files are discarded, and a
+    failed task or lock cycle is reported immediately.
     """
     power_loss_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, each crash of a `Program` after a `power-loss` is a loss of power, too."""
+    """With `v1`, every `Program` crash after a `power-loss` is also a power loss."""
     crash_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, a crash at a write that overlaps another crash of its node can come after its
-    `duration`, or keep the node down for longer.
+    """With `v1`, a write-triggered crash that overlaps another crash of the same node can occur
+    after its `duration`, or keep the node down longer.
     """
     mutant_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, some built-in bugs also fail for another reason than the one that they
-    describe.
-    """
+    """With `v1`, some built-in bugs also fail for reasons other than the documented one."""
     inbox_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, a message that arrives before the first `receive` of a process is an error, unless
-    a method of the class has that call.
+    """With `v1`, a message arriving before a process's first `receive` is an error, unless one of
+    the class's methods calls `receive`.
     """
     role_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, your own role of Paxos is judged by its stored records and by the time of its
-    messages, and its storage is empty in `__init__`.
+    """With `v1`, a custom Paxos role is checked using its stored records and message timing, and
+    its storage is empty in `__init__`.
     """
     record_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, the records of your own acceptor are not judged once it has stored anything else.
-    It may also lower a stored promise, and delete a vote before it stores its truncation point.
-    Answers of your own roles are judged by the applied slots, and not by the chosen ones.
+    """With `v1`, a custom acceptor's records go unchecked once it stores anything else. It may also
+    lower a stored promise, or delete a vote before storing its truncation point. Custom roles'
+    responses are checked against applied slots rather than chosen slots.
     """
     progress_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, the leaders and clients of Paxos can stall or wait needlessly after a takeover, a
-    restart, a lost `Prepare` or a reconfiguration.
+    """With `v1`, Paxos leaders and clients can stall or wait needlessly after a failover, restart,
+    lost `Prepare` or reconfiguration.
     """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0
-    """Number of nodes that fail, or a table with that number for each group. In Paxos, a number
-    counts acceptors. A failed node handles no messages and no timers, but keeps its state.
+    """Number of nodes that fail (for Paxos, acceptors), or a table of counts by group. A failed
+    node handles no messages or timers, but keeps its state.
     """
     failure_probability: Probability = 0.0
-    """Probability that each acceptor, or each node of your own protocol, fails. With the same seed,
-    a higher probability fails the same nodes and further ones.
+    """Probability that each acceptor or custom node fails. For a given seed, a higher probability
+    fails a superset of the same nodes.
     """
     failed_at_us: DurationOrZero = 0
-    """Time at which the nodes of `failed_acceptors`, `failed_leaders`, `failed_nodes` and
+    """When the nodes selected by `failed_acceptors`, `failed_leaders`, `failed_nodes` and
     `failure_probability` fail.
     """
     failed_for_us: Duration | None = None
-    """How long the failed nodes stay down, counted from `failed_at`. They then continue with the
-    state that they had. With `none`, they stay down for good.
+    """How long after `failed_at` the failed nodes resume, with their state intact. With `none`,
+    they stay down permanently.
     """
     failed_order: Literal["index", "nearest", "farthest", "random"] = "index"
     """Which nodes of a group fail: those with the lowest `index`; those `nearest` to the first
@@ -156,46 +154,46 @@ class CommonKeys:
     `none`.
     """
     operations: rules.AnyOperations = rules.OperationMix()
-    """What clients ask for: only writes (`puts`), or a random mix with these weights, such as `{
-    put = 2, get = 1 }`.
+    """The workload: only writes (`puts`), or a weighted random mix such as `{ put = 2, get
+    = 1 }`.
     """
     key_count: Annotated[int, Meta(ge=1, le=1000)] = 1
     """Number of keys that operations on `kv` use."""
     max_in_flight: Count | Literal["all"] = "all"
-    """Number of unanswered requests that a client may have."""
+    """Maximum number of outstanding requests per client."""
     arrivals: Literal["closed", "open", "poisson"] = "closed"
-    """When clients send requests. With `closed`, a client sends `max_in_flight` requests, and then
-    another one after each answer. With `open` (at intervals) or `poisson` (at a rate), it does not
-    wait for answers.
+    """When clients send requests. A closed-loop client (`closed`) sends `max_in_flight` requests,
+    then one more after each response. Open-loop clients send at intervals (`open`) or at a rate
+    (`poisson`), without waiting for responses.
     """
     arrival_rate: Annotated[float, Meta(ge=0.001, le=10**6)] = 100.0
-    """Requests per second of each client, with Poisson arrivals."""
+    """Requests per second per client, with Poisson arrivals."""
     think_min_us: DurationOrZero = 0
-    """Shortest time between an answer and the next request, with closed arrivals."""
+    """Minimum think time between a response and the next request, with closed arrivals."""
     think_max_us: DurationOrZero = 0
-    """Longest time between an answer and the next request, with closed arrivals."""
+    """Maximum think time, with closed arrivals."""
     interarrival_min_us: Duration = 10_000
-    """Shortest time between two requests of a client, with open arrivals."""
+    """Minimum time between a client's requests, with open arrivals."""
     interarrival_max_us: Duration = 10_000
-    """Longest time between two requests of a client, with open arrivals."""
+    """Maximum time between a client's requests, with open arrivals."""
     first_contact: Text = "highest"
-    """Leader that a client asks first: the one with the `highest` index, each in turn (`spread`),
-    leader i for client i (`own`), or the one with this name. From its first answer on, it asks the
-    leader that answered last. With your own protocol, the default always asks each node in turn.
+    """The leader that a client contacts first: the `highest` index, round-robin (`spread`), leader
+    i for client i (`own`), or a name. Afterwards, it uses whichever leader last responded. Custom
+    protocols default to round-robin throughout.
     """
     clients_ask: Text = "auto"
-    """Groups of your own protocol that clients ask, such as `front` or `front,cache`. With `auto`,
-    [the code of the classes](nodes.md#which-nodes-clients-contact) decides.
+    """The node groups that clients contact in a custom protocol, such as `front` or `front,cache`.
+    `auto` [infers them from the code](nodes.md#which-nodes-clients-contact).
     """
     client_retries: Literal["on", "off"] = "on"
-    """With `off`, a client sends a request once, and gives it up after `request_timeout`."""
+    """With `off`, a client sends each request once and gives up after `request_timeout`."""
     timed_out: Literal["pending", "ended"] = "pending"
-    """What the check of linearizability assumes of a request that its client has given up: it may
-    still take effect later (`pending`), or it must not (`ended`).
+    """Whether the linearizability check allows an abandoned request to take effect later
+    (`pending`) or not (`ended`).
     """
     request_timeout_us: Duration = 2_000_000
-    """Time for which a client waits for an answer before it sends the request to the next leader. A
-    request can wait up to twice as long.
+    """How long a client waits for a response before retrying at the next leader. The actual wait
+    can be up to twice this.
     """
     request_timeout_max_us: DurationOrZero = 0
     """If set, the request timeout doubles with each attempt, up to this limit."""
@@ -206,24 +204,23 @@ class CommonKeys:
     (`adversarial`).
     """
     pump_wait_us: Duration = 100_000
-    """Time for which the adversarial pump waits for a new message before it delivers one that it
-    has held back.
-    """
+    """How long the adversarial pump waits for a new message before delivering a held one."""
     pump_skip: Probability = 0.05
     """Probability that the adversarial pump skips a delivery."""
     delay: LinkDelay = Uniform(low_us=200, high_us=1_000)
-    """Time that a message takes: fixed, or a [distribution](scenarios.md#delays)."""
+    """One-way network latency: a constant or a [distribution](scenarios.md#delays)."""
     latency_matrix: AnyMatrix | None = None
-    """[Round trips between regions](measurements.md), instead of `delay`: a name, file or table."""
+    """[Round-trip times between regions](measurements.md), replacing `delay`: a name, file or
+    table.
+    """
     regions: Regions = ()
-    """Table from names or patterns of nodes to regions."""
+    """Table mapping node names or patterns to regions."""
     intra_region_delay_us: DurationOrZero = 1_000
-    """Time that a message takes within a region."""
+    """One-way latency within a region."""
     transport: Literal["datagram", "ordered", "first-come", "shuffled"] = "datagram"
-    """With `datagram`, messages can be lost, duplicated and reordered, as over UDP. One that
-    arrives in the same microsecond as a timer fires is handled after it. `ordered` gives [links as
-    over TCP](scenarios.md#ordered-links). `first-come` and `shuffled` are for [old
-    files](../formats.md#values-of-version-010).
+    """`datagram` can lose, duplicate and reorder messages, like UDP; timers run before messages due
+    in the same microsecond. `ordered` gives [TCP-like links](scenarios.md#ordered-links).
+    `first-come` and `shuffled` are for [old files](../formats.md#values-of-version-010).
     """
     transport_retry_us: Duration = 200_000
     """Time after which an ordered link resends a lost message."""
@@ -244,7 +241,7 @@ class CommonKeys:
     send_cost: AnyCosts = FREE
     """Processor time to send a message to one receiver."""
     clocks: tuple[rules.ClockRule, ...] = ()
-    """List of wrong clocks: `node`, with an `offset`, a `rate`, or both."""
+    """Clock skew and drift: a list of entries with a `node` and an `offset`, a `rate`, or both."""
     disks: Literal["as-needed", "on"] = "as-needed"
     """With `on`, nodes have disks even if no fault or `fsync` needs them."""
     fsync: AnyDelay = Constant(0)
@@ -255,9 +252,9 @@ class CommonKeys:
     a file.
     """
     horizon_us: Duration = 60_000_000
-    """Simulated time at which the run ends at the latest."""
+    """The run's simulated-time limit."""
     grace_period_us: DurationOrZero = 0
-    """Time for which the run continues after `stop_when` holds."""
+    """How long the run continues after `stop_when` is met."""
     liveness_deadline_us: Duration | None = None
     """Time after the last fault within which all requests must be answered. It also applies to
     `Node.eventually`.

@@ -33,9 +33,8 @@ _NAMES_SHOWN = 12
 
 
 def register(protocol: ProtocolDefinition, home: str | None = None) -> None:
-    """Make a variant of Paxos, as from `MULTI_PAXOS.replace`, known by its name. A `Node` class
-    needs no registration. `home` is the module that registers the variant when it is imported; by
-    default, the module of the caller.
+    """Register a Paxos variant from `MULTI_PAXOS.replace` under its name. `Node` classes need no
+    registration. `home` is the module whose import registers the variant, by default the caller's.
     """
     _require_definition(protocol)
     if _PROTOCOLS.setdefault(protocol.name, protocol) is not protocol:
@@ -66,7 +65,7 @@ def module_to_import(name: str) -> str | None:
 
 @contextmanager
 def registered(protocol: ProtocolDefinition) -> Iterator[ProtocolDefinition]:
-    """Make a protocol known by its name, as `register` does, but only in a `with` block."""
+    """Like `register`, but only for the duration of a `with` block."""
     _require_definition(protocol)
     was_known = _PROTOCOLS.get(protocol.name) is protocol
     register(protocol, home=_HOMES.get(protocol.name) if was_known else protocol.home)

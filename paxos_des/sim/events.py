@@ -83,8 +83,8 @@ class TimerEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="tim
 
 
 class DurableEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="durable"):
-    """A change of a node's storage has reached the disk. With a `key`, it concerns only this key of
-    a map, or this index of a log. `value` is the new value, unless it was `deleted`.
+    """A storage write reached the disk. `key`, if present, is the affected map key or log index.
+    `value` is the new value, unless it was `deleted`.
     """
 
     item: str
@@ -94,7 +94,7 @@ class DurableEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="d
 
 
 class RecoverEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="recover"):
-    """What a restarted node found on its disk, if it votes; or, with `refused`, why it does not
+    """What a restarted voting node found on its disk or, in `refused`, why a node cannot
     recover.
     """
 
@@ -112,7 +112,7 @@ class HealEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="heal
 
 
 class CrashEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="crash"):
-    """A node has lost all that was not on its disk, and is down."""
+    """A node went down and lost its volatile state."""
 
 
 class RestartEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="restart"):
@@ -153,10 +153,9 @@ the time up to which the fault may last."""
 
 
 class NemesisEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="nemesis"):
-    """Any other fault, its end, or the start or end of the nemesis. A fault is of the node or, with
-    a `peer`, of the link to it. `detail` says how much; the rate of a clock and the share of lost
-    messages are in millionths.
-    `node` is `nemesis` if the event has no node.
+    """The start or end of any other fault, or of the nemesis. The fault affects `node`, or its link
+    to `peer`. `detail` is the magnitude, with clock rates and loss probabilities in millionths.
+    `node` is `nemesis` if no node is involved.
     """
 
     peer: NodeId | None
@@ -172,6 +171,6 @@ def stall_end_us(event: TraceEvent) -> int:
 
 
 class EmitEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="emit"):
-    """An event of the protocol's own."""
+    """A custom event from the protocol."""
 
     what: Any

@@ -83,10 +83,10 @@ RULES: dict[FaultKind, Rule] = {
         says="crash and restart {aim} {count} times, every {interval}",
         needs="disk", stops="down", ends_like="crash"),
     "cut": Rule(
-        "cut", "link", "Messages sent on the link are lost; those on their way arrive.", (), _LINK,
+        "cut", "link", "Messages sent on the link are lost; those in flight arrive.", (), _LINK,
         says="cut the link {aim}", lasts=True),
     "heal-link": Rule(
-        "heal", "link", "Ends all faults of the link, but a `flap` goes on.", (), ("ways",),
+        "heal", "link", "Ends all faults on the link except a `flap`.", (), ("ways",),
         says="heal the link {aim}", ends=("cut", "latency", "hold", "filter", "lose", "bandwidth")),
     "latency": Rule(
         "latency", "link", "Messages on the link take longer.", ("amount",), _LINK,
@@ -135,11 +135,11 @@ RULES: dict[FaultKind, Rule] = {
         (), _END, says="fail {aim}'s next fsync",
         needs="disk", hits="servers", stops="down", at_write=True, ends_like="crash"),
     "misdirected-write": Rule(
-        "misdirected-write", "node", "The node's next write goes to the place of an older record.",
+        "misdirected-write", "node", "The node's next write overwrites an older record.",
         (), _DAMAGE, says="misdirect {aim}'s next write",
         needs="disk", hits="servers", at_write=True, corrupts=True, ends_like="crash"),
     "disk-latency": Rule(
-        "disk-latency", "node", "Each fsync of the node takes longer.", ("amount",), _END,
+        "disk-latency", "node", "The node's fsyncs take longer.", ("amount",), _END,
         says="add {amount} to each fsync of {aim}",
         needs="disk", hits="servers", lasts=True, at_write=True),
     "clock-rate": Rule(
@@ -152,13 +152,12 @@ RULES: dict[FaultKind, Rule] = {
         "heal", "all", "Ends all faults and restarts all stopped nodes.", says="heal everything"),
     "request": Rule(
         "request", "node",
-        "The node, a client, sends one more request. With an option, the run waits for it.",
+        "The client sends an extra request. If either option is set, the run waits for it.",
         (), ("asks", "operation"), says="let {aim} send one more request", hits="clients"),
     "leave": Rule(
         "leave", "node",
-        "The node stays in a state for good, and need not make progress. Each client that has "
-        "requests then asks "
-        "again, until it gets an answer.", ("state",), ("peer",),
+        "The node stays in a state permanently and need not make progress. Each client with a "
+        "workload then sends more requests until one completes.", ("state",), ("peer",),
         says="leave {aim} behind", needs="disk", hits="servers"),
     "timeout": Rule(
         "timeout", "node", "The node's next timer fires now, even if it is held.", (), ("timer",),

@@ -103,8 +103,8 @@ class ResultStore:
 
 
 def load_table(path: str | Path) -> pd.DataFrame:
-    """Return the table in a Parquet file as `sweep` does, so that `to_csv` writes every latency.
-    After `pandas.read_parquet`, it would write only six of each list with more than 1,000.
+    """Load a Parquet table in the form that `sweep` returns, so that `to_csv` writes every latency.
+    With `pandas.read_parquet`, arrays of over 1,000 values would be cut to six.
 
     Raises
     ------

@@ -19,9 +19,9 @@ __getattr__ = old_names(__name__, "assert_mended")
 
 
 def assert_fixed(path: Failure | Run | str | Path, *, trust: bool = False) -> None:
-    """Replay a failure, or each one in a folder. Any verdict but "ok" is an AssertionError.
+    """Replay a failure, or a directory of them, and assert that every verdict is "ok".
 
-    For `trust`, see `Failure.load`. A file beside the calling test needs none.
+    For `trust`, see `Failure.load`. Files next to the calling test are always trusted.
     """
     if not isinstance(path, str | os.PathLike):
         _assert_fixed(as_failure(path), None)

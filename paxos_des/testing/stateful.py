@@ -83,8 +83,8 @@ class ClusterMachine(RuleBasedStateMachine):
         {"phase1": "stable"},
         {"phase1": "stable", **_HEARTBEATS},
     )
-    """Changes of the scenario; each example has one of them. The default ones apply only to
-    unchanged keys of the default scenario.
+    """Scenario changes, one of which is applied to each example. The defaults apply only to keys of
+    the default scenario that you have not changed.
     """
 
     def __init_subclass__(cls) -> None:

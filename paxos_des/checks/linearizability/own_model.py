@@ -71,8 +71,8 @@ class _Unknown:
 Sequence.register(_Unknown)  # else a pattern would not ask its length
 
 UNKNOWN: Any = _Unknown()
-"""The `result` that a model gets if the client saw none, as after a timeout. Test it with
-`result is UNKNOWN`, before any other use.
+"""The `result` passed to a model when the client received none, as after a timeout. Test
+`result is UNKNOWN` before using the result.
 """
 _STRANGER = _Unknown()
 """A model treats it like `UNKNOWN`, unless it has that test."""

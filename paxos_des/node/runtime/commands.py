@@ -19,7 +19,7 @@ INTEGER_MAX = 2**53
 
 
 class Command(msgspec.Struct, frozen=True, array_like=True, gc=False, cache_hash=True):
-    """A request of a client, identified by `(client, sequence)`."""
+    """A client request, identified by `(client, sequence)`."""
 
     client: NodeId
     sequence: int
@@ -56,7 +56,7 @@ Value = Command | Batch | Literal["noop"]
 
 
 def commands_in(value: object) -> tuple[Command, ...]:
-    """Return the commands that the value of a slot consists of."""
+    """Return the commands contained in a slot's value."""
     if isinstance(value, Command):
         return (value,)
     return value.commands if isinstance(value, Batch) else ()

@@ -32,9 +32,8 @@ class InvokeEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="in
 
 
 class CompleteEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="complete"):
-    """A client knows the outcome of a request, and in which slot it was chosen; a read under a
-    lease takes none. `result` is what the state machine answered. `outcome` is `ok`, or `info` if
-    the client has given up.
+    """A request has finished: `outcome` is `ok`, or `info` if the client gave up. `result` comes
+    from the state machine, and `slot` is where the request was chosen (none for a lease read).
     """
 
     command: Any
@@ -44,8 +43,8 @@ class CompleteEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="
 
 
 class LearnEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="learn"):
-    """A node learned a value: by counting these votes, or from another node. In a protocol of
-    your own, `slot` is an integer, a text, or a list such as `[log, index]`.
+    """A node learned a value, from these votes or from another node. In a custom protocol, `slot`
+    is an integer, a string, or a list such as `[log, index]`.
     """
 
     slot: Any
@@ -56,7 +55,7 @@ class LearnEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="lea
 
 
 class PrimaryEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="primary"):
-    """A node takes `primary` for the leader from now on; nobody, if it is null."""
+    """A node now believes that `primary` is the leader; null means no known leader."""
 
     primary: NodeId | None
 
@@ -75,9 +74,9 @@ class ErrorEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="err
 
 
 class ApplyEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="apply"):
-    """A replica applied a value in slot order. One that `repeated` an earlier command had no
-    effect; its result is that of the first time. Of a batch, `result` and `repeated` are lists with
-    an item for each command.
+    """A replica applied a value in slot order. A duplicate command (`repeated`) has no effect and
+    returns the original result. For a batch, `result` and `repeated` are lists with one item per
+    command.
     """
 
     slot: int
@@ -87,7 +86,7 @@ class ApplyEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="app
 
 
 class SnapshotEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="snapshot"):
-    """All slots below `slot` are in a durable snapshot; `history_hash` stands for them."""
+    """A durable snapshot covers all slots below `slot`; `history_hash` is their hash."""
 
     slot: int
     history_hash: str
@@ -102,6 +101,6 @@ class InstallEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="i
 
 
 class TruncateEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="truncate"):
-    """A node has deleted what it knew of all slots below one."""
+    """A node deleted its state for all slots below the given one."""
 
     below: int

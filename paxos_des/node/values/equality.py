@@ -29,7 +29,7 @@ _encode = msgspec.json.Encoder(order="deterministic").encode
 
 
 def same_value(one: object, other: object) -> bool:
-    """Whether the checks take two values for equal. Either may be in its form from a trace."""
+    """Return whether the checks consider two values equal. Either may be in trace (JSON) form."""
     if one is other:
         return True
     kind = type(one)

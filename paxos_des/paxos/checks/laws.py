@@ -77,8 +77,8 @@ class OneValuePerBallot(_Law):
 
 
 class TruePromises(_Law):
-    """An acceptor has no vote between the highest one that a promise reports and the promised
-    ballot, neither before that promise nor afterwards.
+    """An acceptor never votes, before or after a promise, in a ballot between the highest vote that
+    the promise reports and the promised ballot.
 
     This is what the invariant of `Paxos` says of a message of phase 1b. Two cases can do no harm,
     and are not judged. A promise that leaves after its ballot has a value comes too late to change
@@ -120,8 +120,8 @@ class TruePromises(_Law):
 
 
 class SafeProposals(_Law):
-    """If a higher ballot has another value, no quorum has chosen, or can still choose, the value of
-    the lower ballot.
+    """If a higher ballot proposes a different value, no quorum has chosen, or can still choose, the
+    lower ballot's value.
 
     `SafeAt` of `Voting`, for the ballots that have a value. An acceptor can help to choose a value
     in a ballot if it has voted there, or has promised and voted nothing higher.
@@ -178,8 +178,7 @@ class SafeProposals(_Law):
 
 
 class LearnedIsVoted(_Law):
-    """A quorum has voted for a learned value, in one ballot or in ballots that directly follow each
-    other.
+    """A learned value has a quorum of votes, in one ballot or in consecutive ballots.
 
     `ChosenAt` of `Voting` has only the first case. The second is as safe: every later leader hears
     of one of these votes or of a higher one, and no ballot between them has another value.

@@ -75,7 +75,7 @@ MUTANTS: dict[str, "Mutant"] = {}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mutant:
-    """Paxos with one known bug, and a scenario in which the bug shows."""
+    """A built-in bug: a deliberately broken Paxos, with a scenario that exposes it."""
 
     name: str
     """Name of the mutant and of its protocol."""
@@ -96,7 +96,7 @@ class Mutant:
     scenario_changes: Mapping[str, object] = field(default_factory=dict)
     """The keys that differ from the preset."""
     random_delays_only: str | None = None
-    """Why only timed runs can find the bug, and `pct` cannot; else None."""
+    """Why `pct` cannot find this bug and timed runs are needed, or None."""
 
     @property
     def scenario(self) -> Scenario:  # the scenario in which the bug shows
@@ -121,8 +121,8 @@ def register_mutant(
     The first paragraph of its docstring becomes the summary of the mutant, and the second one its
     description. `details` are attributes of the `Mutant`: `check`, `group`, `source`, and others.
 
-    Without a `protocol`, the decorated class replaces the one that it extends in the correct
-    protocol, or the decorated function makes the leaders.
+    If `protocol` is omitted, a decorated class replaces its base class in the correct protocol, and
+    a decorated function is used as the leader factory.
     """
 
     def decorate(replacement: _Replacement) -> _Replacement:

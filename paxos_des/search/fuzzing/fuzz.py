@@ -109,39 +109,37 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     Parameters
     ----------
     scenario
-        Leave it out for the [default search](fuzzing.md#without-a-scenario), which tries many.
+        Omit it for the [default search](fuzzing.md#without-a-scenario), which tries many.
     seeds
-        A range; 100 is `range(100)`. None: from 0 on, until `max_seconds` have passed; without
-        those, `range(1000)`.
+        A range, or a count: 100 means `range(100)`. None searches from 0 until `max_seconds`, or
+        `range(1000)` if there is no time limit.
     strategy
         Name of a [strategy](fuzzing.md#strategies).
     checks
-        Names of the checks that judge the runs, or ["safety"](../variants.md#safe-or-unsafe).
+        Names of the checks to run, or ["safety"](../variants.md#safe-or-unsafe).
     jobs
-        Number of processes that search. With more than 1, each imports the main module, which
-        therefore needs `if __name__ == "__main__":`. None: this process starts alone, and all cores
-        join if the search is long.
+        Number of worker processes. With more than one, each imports the main module, so guard it
+        with `if __name__ == "__main__":`. None starts in this process and uses all cores if the
+        search is long.
     executor
-        An `Executor` to use instead, for example that of a Dask client; `jobs` is then the number
-        of its workers.
+        An `Executor` to use instead, such as a Dask client's. `jobs` is then its worker count.
     max_failures
-        Stop after so many distinct failures.
+        Stop after this many distinct bugs.
     max_seconds
-        Stop searching and shrinking after so many seconds of [real
-        time](fuzzing.md#stop-and-continue).
+        [Wall-clock limit](fuzzing.md#stop-and-continue) for searching and shrinking.
     shrink
-        False: report and save failures as they are found.
+        If false, report and save failures without shrinking them.
     folder
-        Where failures and the journal are saved. The same search continues there, unless your code
-        or a data file beside it has changed.
+        Directory for failure files and the journal. Rerunning a search resumes it, unless your code
+        or an adjacent data file has changed.
     save
         Called with each shrunk failure and its path.
     on_progress
         Called with a `FuzzProgress` after each chunk of seeds, and before a failure is shrunk.
     tell
-        Called with a sentence when a failure is found or shrunk.
+        Called with a status message when a failure is found or shrunk.
     on_bug
-        Called with the report as soon as its `bugs` have a new one. Its counts are not set yet.
+        Called with the report whenever a bug is added, before its counts are filled in.
     on_interrupt
         Called after Ctrl-C with the report so far, before the KeyboardInterrupt is raised.
     **keys

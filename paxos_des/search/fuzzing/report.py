@@ -51,7 +51,7 @@ class FuzzProgress(NamedTuple):
     """How far a search has come."""
 
     schedules: int  # number of schedules tried
-    failures: int  # number of distinct bugs that they have shown
+    failures: int  # number of distinct bugs found
     is_shrinking: bool  # whether the search waits for a failure to be shrunk
 
 
@@ -105,29 +105,30 @@ class Undecided:
 class FuzzReport:
     """The result of `fuzz`.
 
-    Except with `random-delays`, its seeds may give other runs in `simulate`. To repeat a bug, use
-    `bug.as_found.replay()` or `command`.
+    To reproduce a bug, use `bug.as_found.replay()` or `command`. Passing its seed to `simulate` is
+    reliable only with `random-delays`.
     """
 
     scenario: Scenario  # that was searched; if scenarios were drawn, the simplest of them
     strategy: str  # the name of the strategy
     checks: tuple[str, ...]  # the names of the checks that judged the runs
-    seeds: range  # the seeds that were requested; without a request, those that were tried
+    seeds: range  # the requested seeds, or the seeds tried if none were specified
     jobs: int  # number of processes
-    before: int  # number of schedules that an earlier search with the same folder had tried
-    is_default: bool = False  # whether it was the search for which no scenario is named
-    schedules: int = 0  # number of schedules tried, those of `before` included
+    before: int  # number of schedules tried before the search was resumed
+    is_default: bool = False  # whether this was the default search, without a scenario
+    schedules: int = 0  # number of schedules tried, including `before`
     violated: int = 0  # number of schedules that violated a check
     unknown: int = 0  # number of schedules with the verdict "unknown"
     stuck: int = 0
-    """Number of schedules in which the cluster stopped for good, although it had the nodes that it
-    needs. They are no violations: the default search has added their deadline."""
+    """Number of schedules in which the cluster stalled permanently despite having enough nodes.
+    They are not violations, because the default search added the deadline.
+    """
     first_stuck: StuckSchedule | None = None
-    """The first of these, with its `seed`, the keys of its `scenario`, and a `message`."""
+    """The first stuck schedule: its `seed`, `scenario` keys and `message`."""
     late: int = 0  # number of schedules that missed that deadline, but met a longer one
-    first_late: StuckSchedule | None = None  # the first of these
+    first_late: StuckSchedule | None = None  # the first late schedule
     sizes: dict[str, Counter[int]] = field(default_factory=dict)
-    """By group and number of its nodes: number of schedules."""
+    """Schedule counts by group and group size."""
     advisory_runs: Counter[int] = field(default_factory=Counter, kw_only=True)
     """By cluster size: number of [advisory runs](fuzzing.md#cluster-sizes)."""
     advisory_violations: dict[int, AdvisoryViolation] = field(default_factory=dict, kw_only=True)
@@ -136,15 +137,15 @@ class FuzzReport:
     runs_with_five_nodes: int = 0  # `advisory_runs[5]`
     with_five_nodes: AdvisoryViolation | None = None  # `advisory_violations.get(5)`
     situations: Counter[str] = field(default_factory=Counter)
-    """By situation, such as "restarts": number of schedules that had it."""
+    """Schedule counts by situation, such as "restarts"."""
     undecided: dict[str, list[int]] = field(default_factory=dict)
-    """By check: the seeds under which its verdict was "unknown"."""
+    """The seeds for which each check was "unknown"."""
     reasons: dict[tuple[str, str], Undecided] = field(default_factory=dict)
     """By check and cause: the number of such `schedules`, the first `seed`, and its `reason`."""
     unanswered: int = 0  # number of schedules with an unanswered request, and no violation
     named_checks: tuple[str, ...] = ()  # empty if the checks are the default ones
     skipped: Counter[str] = field(default_factory=Counter)
-    """By check: number of schedules in which its verdict was "not checked"."""
+    """The number of schedules in which each check was "not checked"."""
     tolerated: Counter[str] = field(default_factory=Counter)
     """The sum of `Run.tolerated`."""
     logged: Counter[str] = field(default_factory=Counter)
@@ -153,9 +154,9 @@ class FuzzReport:
     """The likely cause if no node has reached another in any schedule."""
     untried_sends: set[str] = field(default_factory=set)  # a part of `not_tried`
     reached: Counter[str] = field(default_factory=Counter)
-    """By mark: number of schedules that have reached it."""
+    """The number of schedules that reached each mark."""
     errors: list[tuple[int, str]] = field(default_factory=list)
-    """Seeds under which an assertion failed outside nodes, with its message. They are unknown."""
+    """Seeds and messages of assertions that failed outside nodes. These runs are unknown."""
     behaviours: int = 0  # number of distinct behaviours: sequences of what each node did
     once: int = 0  # number of behaviours that only one schedule showed
     steps: int = 0  # number of events in the longest run
@@ -163,11 +164,11 @@ class FuzzReport:
     """The distinct bugs, in the order in which they were found. Each has its shrunk `failure`, the
     failure `as_found`, and the `count` of failures that showed it."""
     safety: SafetySearch | None = None
-    """If a variant of Paxos breaks only a classic rule, the search [goes on with
-    `safety`](../variants.md#safe-or-unsafe). This has its `verdict`, its number of `schedules`, and
-    the `check` and the `message` of its violation."""
+    """The result of [the safety search](paxos.md#the-safety-search), if a Paxos variant broke only
+    a classic rule: its `verdict`, number of `schedules`, and any violation's `check` and `message`.
+    """
     not_shrunk: Counter[str] = field(default_factory=Counter)
-    """By check: number of failures that were only counted."""
+    """The number of failures counted but not shrunk, by check."""
     not_reproduced: dict[int, str] = field(default_factory=dict)
     """By seed: why its failure did not occur again on replay."""
     difference: str | None = None
@@ -176,11 +177,11 @@ class FuzzReport:
     never_ran: tuple[str, ...] = ()
     """Functions of the user's protocol that no schedule called; empty after `max_failures`."""
     never_sent: tuple[str, ...] = ()
-    """Types of message that no schedule sent; empty after `max_failures`."""
+    """Message types that no schedule sent; empty after `max_failures`."""
     gap: str | None = None
     """The `Run.gap` of the last schedule, if that has ended the search after a bug was found."""
     ended: Literal["max-failures", "max-seconds", "interrupted", "runaway", "gap"] | None = None
-    """What has ended the search or its shrinking early, if anything."""
+    """What ended the search or shrinking early, if anything."""
 
     def __str__(self) -> str:
         counts = f"{self.violated:,} violated, {self.unknown:,} unknown"
@@ -208,12 +209,12 @@ class FuzzReport:
 
     @property
     def is_drawn(self) -> bool:
-        """Whether the search has drawn its scenarios."""
+        """Whether the search generated its scenarios."""
         return self.is_default and self.scenario.definition.draws_scenarios
 
     @property
     def outcome(self) -> str:
-        """The verdict, and unless it is "violated", what the search has found besides."""
+        """The verdict, plus any other findings unless it is "violated"."""
         found = []
         if self.stuck:
             found.append(f"stuck in {self.stuck:,} of {pluralize(self.schedules, 'schedule')}")
@@ -239,7 +240,7 @@ class FuzzReport:
 
     @property
     def cluster(self) -> str:
-        """The numbers of nodes that the schedules had, in words."""
+        """A description of the cluster sizes tested."""
         groups = []
         for group in self.scenario.groups:
             *smaller, largest = sorted(self.sizes.get(group) or [len(self.scenario.groups[group])])
@@ -308,14 +309,14 @@ class FuzzReport:
 
     @property
     def never_reached(self) -> list[str]:
-        """What no schedule has reached of `Node.must_reach`, and of a recovery."""
+        """The `Node.must_reach` marks and recovery milestones that no schedule reached."""
         ends = [ENDS_RECOVERY] if self.reached[BEGINS_RECOVERY] else []
         wanted = (*self.scenario.definition.declared.must_reach, *ends)
         return [name for name in wanted if not self.reached[name]]
 
     @property
     def not_tried(self) -> list[str]:
-        """Sentences about faults and situations that no schedule had, and how to try them."""
+        """Descriptions of the faults and situations that never occurred, and how to cover them."""
         is_futile = self.unknown == self.schedules  # as without a quorum: no seed will help
         sentences = self._untried.sentences(ENOUGH_SCHEDULES if is_futile else self.schedules)
         return [*sentences, *sorted(self.untried_sends)]
@@ -350,7 +351,7 @@ class FuzzReport:
         return self._deadline_command(self.first_stuck, options)
 
     def late_command(self, *options: str) -> str | None:
-        """Return the same for the first schedule that was late."""
+        """Like `stuck_command`, for the first late schedule."""
         return self._deadline_command(self.first_late, options)
 
     def _deadline_command(
@@ -363,8 +364,8 @@ class FuzzReport:
         return shell_command("fuzz", *words, *options)
 
     def command(self, bug: Bug) -> str | None:
-        """Return a shell command that repeats a bug as it was found; None if it would be too long,
-        or could not import the protocol.
+        """Return a shell command that reproduces a bug's unshrunk run, or None if it would be too
+        long or could not import the protocol.
         """
         protocol = self.scenario.protocol
         if not is_importable(protocol):
@@ -411,10 +412,10 @@ class FuzzReport:
 
     @property
     def verdict(self) -> Verdict:
-        """It is "violated" if a failure could be replayed. It is "unknown" if there were failures
-        but none could, a schedule is not reproducible, there are `errors`, all verdicts are
-        unknown, a check that was selected by name was never checked or got `stuck`, a required mark
-        was never reached, or the search was interrupted. Else, it is "ok".
+        """The verdict: "violated" if a failure could be replayed. "unknown" if failures were found
+        but none replayed, a schedule is not reproducible, there are `errors`, every schedule is
+        unknown, an explicitly selected check never ran or got `stuck`, a required mark was never
+        reached, or the search was interrupted. Otherwise "ok".
         """
         if self.bugs:
             return "violated"

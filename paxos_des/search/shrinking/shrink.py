@@ -74,7 +74,7 @@ class Shrunk:
 
     failure: Failure  # the smallest failure that was found
     runs: int  # number of simulations
-    is_minimal: bool  # whether shrinking ran to its end, so that no single override can go
+    is_minimal: bool  # whether shrinking finished, so no single override can be removed
     before: int  # number of overrides before shrinking
     was_interrupted: bool = False  # whether Ctrl-C ended it
     statistics: dict[str, PassStatistics] = field(default_factory=dict)  # by pass
@@ -98,13 +98,14 @@ def shrink(
 ) -> Shrunk:
     """Make a failure as small as possible; only the violated check is run.
 
-    It returns the best result so far after Ctrl-C, or at a limit: of runs, simulated events, CPU
-    seconds, or `time.monotonic` (`deadline_s`). `found` then says so. `on_progress` gets the best
-    failure within seconds of a gain, for example to save it. `on_run` gets the number of runs
-    so far, before each further one.
+    Returns the best result so far on Ctrl-C, or on reaching a limit on runs, simulated events, CPU
+    seconds or `time.monotonic` (`deadline_s`); `found` records this. `on_progress` receives each
+    improvement within seconds, for example to save it. `on_run` receives the run count before each
+    run.
 
-    A run is abandoned at the deadline, and the one that makes the result a second later. Then the
-    result is the last failure that `on_progress` has got, or else the given one.
+    At the deadline, the current run is abandoned, and the final run that builds the result gets one
+    more second. If that also times out, the result is the last failure passed to `on_progress`, or
+    the input.
     """
     failure = as_failure(failure)
     last_s = max(deadline_s, monotonic()) + RESULT_S

@@ -51,7 +51,7 @@ class SweepFigure(Figure):
 
 
 def new_figure(rows: int = 1, height_in: float = HEIGHT_IN) -> tuple[Figure, Any]:
-    """Return a figure in column width, and its axes: one, or an array of `rows` that share x."""
+    """Return a column-width figure and its axes: one, or an array of `rows` sharing the x-axis."""
     with mpl.rc_context(STYLE):
         figure = SweepFigure(figsize=(WIDTH_IN, height_in * rows))
         return figure, figure.subplots(rows, sharex=True)
@@ -85,11 +85,11 @@ def legend_above(axes: Axes) -> None:
 
 
 def save(figure: Figure | Axes, path: str | Path, formats: Sequence[str] = FORMATS) -> list[Path]:
-    """Write a figure, or that of some axes, to `path` plus the suffix of each format, and return
-    the files. A path such as `latency.pdf` names a single file.
+    """Save a figure (or the figure containing the given axes) to `path` in each format, and return
+    the files. A path with a suffix, such as `latency.pdf`, produces one file.
 
-    The same code and table give the same files. Their metadata have this package's version, and the
-    provenance of each table as a list in JSON.
+    The output is reproducible. Its metadata contains the package version and a JSON list of each
+    table's provenance.
     """
     if isinstance(figure, Axes):
         figure = figure.figure.figure  # the first may be a subfigure

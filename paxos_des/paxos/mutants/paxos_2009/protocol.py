@@ -41,7 +41,7 @@ BUG_CLASSES: dict[str, type[Acceptor2009 | Leader2009]] = {
 BUGS: dict[str, str] = {
     name: str(bug.__doc__).partition("\n")[0].removesuffix(".") for name, bug in BUG_CLASSES.items()
 }
-"""Each bug of the Paxos program of 2009, by name, with a sentence that explains it."""
+"""Descriptions of the 2009 Paxos program's bugs, by name."""
 
 
 class Client2009(Node):
@@ -65,7 +65,7 @@ class Client2009(Node):
 
 
 def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
-    """Return the 2009 program with these of its `BUGS`. Without any, it is safe.
+    """Return the 2009 program with the selected `BUGS`. With none, it is safe.
 
     To `register` it, give it a name: the default one is taken. An unknown bug is an InputError.
     """

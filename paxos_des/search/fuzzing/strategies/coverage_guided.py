@@ -158,7 +158,7 @@ def mutate(corpus: Corpus, random: Random) -> Choices:
 
 
 class CoverageGuided(Strategy):
-    """Mixes random runs with faults at steps, late messages, and runs from a new state."""
+    """Random runs, precisely timed faults, late messages, and branches from newly seen states."""
 
     learns = True
     part = ""

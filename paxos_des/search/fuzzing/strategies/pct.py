@@ -88,7 +88,7 @@ class Pct:
 
 
 class PctStrategy(Strategy):
-    """Random priorities of nodes, of which some drop at random steps."""
+    """Random node priorities, some of which are lowered at random steps."""
 
     checks_deadlines = False
 
