@@ -82,7 +82,7 @@ _TAKES_NO_REQUESTS = (
 )
 _DECLARE_SIZES = (
     "The exit code ignores this, as the code may be written for three nodes. If it is, write "
-    "cluster_sizes = (3,) in its class. Otherwise, list the sizes that must work, such as (3, 4, 5)."
+    "cluster_sizes = (3,) in its class. Otherwise, list the sizes that must work, as in (3, 4, 5)."
 )
 _OVERRIDE = "an override is one delay, loss or fault that is added to the scenario"
 _TO_EXPLAIN = "To shrink and explain the first schedule that was"

@@ -42,6 +42,10 @@ from paxos_des.sweep.cautions import (
     spares_primary,
 )
 from paxos_des.sweep.client_downtime import CLIENTS_DOWN, NO_CLIENT
+from paxos_des.sweep.decisions import (
+    DECIDED,
+    FIRST_DECISION,
+)
 from paxos_des.sweep.intervals import (
     LEADER_CHANGES,
     NUMBERS,
@@ -65,6 +69,7 @@ from paxos_des.sweep.plan import (
 )
 from paxos_des.sweep.provenance import (
     fails_by_chance,
+    has_values,
     is_closed_loop,
     is_measured,
     protocol_names,
@@ -83,6 +88,7 @@ POINTS_SHOWN = 40
 QUICK = 2
 PRIMARY = "runs_with_failed_primary"
 TITLES = {PRIMARY: "primary failed", "cluster_size": "size"}
+PERCENTAGES = (*SHARES, DECIDED)
 RANDOM_OUTAGES = ("failure_probability", "random_failures")
 UNITS_US = {"µs": 1, "ms": 10**3, "s": 10**6}
 FAR_BELOW = 10
@@ -369,6 +375,10 @@ def _columns(
         "no_answer_max_us": is_measured(table, NO_ANSWER),
         LEADER_CHANGES: _has_other_leaders(table),
     }
+    if has_values(table, DECIDED):  # omit the columns about clients unless some run has any
+        for name in NUMBERS.keys() - {FIRST_DECISION}:
+            if name in points and points[name].isna().all():
+                matters[name] = False
     columns = [
         [name.replace("_", " "), *(str(one[name]) for one in shown.values())] for name in varied
     ]
@@ -401,10 +411,10 @@ def _interval(name: str, point: dict[str, Any], scenario: dict[str, Any]) -> str
     if is_lower_bound and (is_dead or name == "throughput"):
         return ""
     value, low, high = point[name], point[end_key(name, "low")], point[end_key(name, "high")]
-    is_luck = name in SHARES and fails_by_chance(scenario)
+    is_luck = name in PERCENTAGES and fails_by_chance(scenario)
     if isnan(low) or low == high or not (name in point["varying_estimates"] or is_luck):
         return ""
-    if name in SHARES:
+    if name in PERCENTAGES:
         return f" ({percent(low)}-{percent(high)})"
     if name.endswith("_us") and low > 0 and (is_lower_bound or FAR_BELOW * low < value):
         end = " or more" if isinf(high) else f" to {_time(high, ceil)}"
@@ -455,7 +465,7 @@ def _lower_bound(name: str, value: float) -> str:
 
 
 def _number(name: str, value: float) -> str:
-    if name in SHARES:
+    if name in PERCENTAGES:
         return f"{percent(value)}%"
     if name == "throughput":
         return f"{value:,.1f}/s" if value >= 1 else f"{value:.2g}/s"

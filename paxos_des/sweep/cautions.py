@@ -1,5 +1,6 @@
 """Says what a finished sweep has measured, where that is probably not what was asked."""
 
+import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from math import ceil, exp
 from typing import Any
@@ -33,10 +34,11 @@ from paxos_des.sweep.late_requests import (
     share_before_timeout,
 )
 from paxos_des.sweep.measured_time import window_of
+from paxos_des.sweep.metrics import MISSED_MARKS
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.plan import Point, Settings
-from paxos_des.sweep.provenance import is_measured, measured_numbers
+from paxos_des.sweep.provenance import has_values, is_measured, measured_numbers, protocol_names
 from paxos_des.sweep.service import BIASES
 from paxos_des.sweep.sweep_hooks import Keys, Row, SweepHooks
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT, Trial
@@ -112,6 +114,19 @@ def cautions(
             row[BEFORE_TIMEOUT] = share_before_timeout(latencies_us, unanswered, trial)
         late_points.append(LatePoint(points[at], trial, list(rows.values())))
     yield from causes_of_late_requests(late_points)
+
+
+def unreached_marks(points: Sequence[Point], table: pd.DataFrame) -> Iterator[str]:
+    """Yield a warning for each mark in a protocol's `must_reach` that all of its runs missed."""
+    if not has_values(table, MISSED_MARKS):
+        return
+    protocols = [point.scenario.protocol for point in points]
+    names = protocol_names(protocols)
+    protocol_of_run = np.repeat(protocols, len(table) // len(points))
+    for protocol, cells in table[MISSED_MARKS].fillna("[]").groupby(protocol_of_run):
+        missed = [set(json.loads(cell)) for cell in cells.unique()]
+        for mark in sorted(set.intersection(*missed)):
+            yield f"no run of {names[protocol]} reached {mark!r}, which is in must_reach"
 
 
 def remark_on_throughput(means: Mapping[Any, Any]) -> str:

@@ -37,16 +37,22 @@ from paxos_des.errors import InputError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.scenario import pluralize
+from paxos_des.sweep.advice import likewise
 from paxos_des.sweep.cautions import lacks_requests
 from paxos_des.sweep.client_downtime import (
     CLIENTS_DOWN,
     NO_CLIENT,
     UNOBSERVED,
 )
+from paxos_des.sweep.decisions import (
+    DECIDED,
+    FIRST_DECISION,
+)
 from paxos_des.sweep.outages import ENDS_IN_OUTAGE, NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.provenance import (
     cluster_sizes,
+    has_values,
     is_measured,
     measured_numbers,
     point_keys,
@@ -63,6 +69,8 @@ NUMBERS = {name: (name, "mean") for name in (*SHARES, "throughput", NO_ANSWER)} 
     "no_answer_max_us": (NO_ANSWER, "max"),
     "latency_p50_us": ("latency_us", "p50"),
     "latency_p99_us": ("latency_us", "p99"),
+    DECIDED: (DECIDED, "mean"),
+    FIRST_DECISION: (FIRST_DECISION, "mean"),
     LEADER_CHANGES: (LEADER_CHANGES, "mean"),
 }
 """The estimates of a point, each with its column of the table and its statistic."""
@@ -123,6 +131,8 @@ def summarize(
     found = estimates(table, column, keys, statistic)
     if statistic == "mean":
         warn_of_unanswered(table, column)
+    elif column in ("latency_us", NO_ANSWER):
+        _warn_of_lower_bounds(found, keys, f"the {statistic} of {column}")
     _warn_of_no_client(table, column)
     return found.drop(columns="is_lower_bound")
 
@@ -156,6 +166,8 @@ def service_points(table: pd.DataFrame, by: Sequence[str]) -> pd.DataFrame:
         found["cluster_size"] = [sizes.get(key) for key, _ in points]
     bounds, varies = {}, {}
     for name, (column, statistic) in NUMBERS.items():
+        if column in (DECIDED, FIRST_DECISION) and not _has_decisions(table, column):
+            continue
         if column in table and name not in by:
             one = estimates(table, column, by, statistic)
             found[name], bounds[name] = one["estimate"], one["is_lower_bound"]
@@ -173,6 +185,11 @@ def service_points(table: pd.DataFrame, by: Sequence[str]) -> pd.DataFrame:
         found[key] = [[name for name in marks if marks[name][at]] for at in range(len(points))]
     cells = {name: [key[at] for key, _ in points] for at, name in enumerate(by)}
     return pd.DataFrame(cells | found | cells)  # varied keys come first, and keep their values
+
+
+def _has_decisions(table: pd.DataFrame, column: str) -> bool:
+    """Whether the sweep measured decisions, and no custom metric has replaced this column."""
+    return is_measured(table, column) and (has_values(table, DECIDED) or has_values(table, column))
 
 
 def end_key(name: str, end: str) -> str:
@@ -236,6 +253,14 @@ def _with_doubts(table: pd.DataFrame, column: str) -> pd.DataFrame:
     if reasons is None:
         return table
     return table.assign(**{_DOUBT: sum(measured_numbers(table, one).to_numpy() for one in reasons)})
+
+
+def _warn_of_lower_bounds(found: pd.DataFrame, keys: Sequence[str], subject: str) -> None:
+    if bounds := found[found["is_lower_bound"]].to_dict("records"):
+        cells = ", ".join(f"{key}={bounds[0][key]}" for key in keys)
+        place = f" with {cells}" if cells else ""
+        text = f"{subject} is only a lower bound{place}: the end of some waits was not observed"
+        warnings.warn(text + likewise(len(bounds) - 1), stacklevel=3)
 
 
 def _warn_of_no_client(table: pd.DataFrame, column: str) -> None:

@@ -13,8 +13,9 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
+from paxos_des.sweep.decisions import DECIDED
 from paxos_des.sweep.plan import Point, Settings, Vary, points_of
-from paxos_des.sweep.provenance import is_measured, provenance_of
+from paxos_des.sweep.provenance import has_values, is_measured, provenance_of
 from paxos_des.sweep.service import Window
 
 if TYPE_CHECKING:
@@ -61,7 +62,10 @@ def measured_time(table: "pd.DataFrame") -> str:
     """Say in a sentence which time a table has measured; nothing if the table does not tell."""
     has_requests = "availability" in table and table["availability"].notna().any()
     what = "Measured: requests that arrive" if has_requests else "Measured:"
-    return f"{what} {time}." if (time := _time_in_words(table)) else ""
+    sentences = [f"{what} {time}."] if (time := _time_in_words(table)) else []
+    if has_values(table, DECIDED):
+        sentences.append("The first decision is timed from 0 s, in the runs that decide.")
+    return " ".join(sentences)
 
 
 def _time_in_words(table: "pd.DataFrame") -> str:

@@ -9,6 +9,7 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.sweep.client_downtime import UNOBSERVED
+from paxos_des.sweep.decisions import DECIDED, FIRST_DECISION, DecisionMeter
 from paxos_des.sweep.late_faults import FaultTimes
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.quorum_time import QuorumTime
@@ -19,6 +20,7 @@ __all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
 # It was released under this path.
 __getattr__ = lazy_getattr(__name__, {"PARTS": "paxos_des.paxos.adapter.summary"})
 _OF_CLIENTS = (Request, Reply, Redirect)
+MISSED_MARKS = "missed_marks"
 
 COLUMNS = {
     "measured_requests": "number of requests that count",
@@ -73,6 +75,10 @@ COLUMNS = {
     "measured_until_us": "time after which an arriving request no longer counts",
     "late_fault_us": "time of the first fault after all requests that count are answered, or have "
     "no answer by their deadline; unless it only continues random or repeated ones",
+    MISSED_MARKS: "the marks in `must_reach` that the run did not reach, as a JSON list",
+    DECIDED: "for a custom protocol without clients: 1 if a node called `learned` at any time in "
+    "the run, otherwise 0",
+    FIRST_DECISION: "time from the start of the run to that first call; missing if there was none",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.
 Elections, leaders and quorums are measured from the warm-up to the end."""
@@ -88,6 +94,8 @@ class Meter:
         scenario = cluster.scenario
         hears_answers = scenario.definition.client_habits.gets_answers and scenario.total_requests
         self._service = ServiceMeter(cluster, window, self._nodes) if hears_answers else None
+        is_clientless = scenario.definition.kinds and not hears_answers
+        self._decisions = DecisionMeter(cluster) if is_clientless else None
         self._quorum = QuorumTime(cluster, self._nodes, window)
         self._faults = FaultTimes(cluster)
         self._processors = cluster.processors
@@ -114,6 +122,8 @@ class Meter:
         may_lead = not run.stats.answered and run.scenario.definition.names_leaders
         if self._nodes.elections or may_lead:
             found |= self._nodes.row(self._window.warm_up_us, end_us)
+        if self._decisions is not None:
+            found |= self._decisions.row()
         requests = None
         if self._service is not None:
             requests = self._service.requests(run)

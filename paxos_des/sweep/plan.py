@@ -28,7 +28,11 @@ from paxos_des.scenario.rules import Table
 from paxos_des.scenario.scenario import Scenario, as_scenario, names_file
 from paxos_des.support.files import short_path
 from paxos_des.support.first_release import OLD_PLAN_KEYS, compat
-from paxos_des.sweep.metrics import COLUMNS
+from paxos_des.sweep.decisions import (
+    DECIDED,
+    FIRST_DECISION,
+)
+from paxos_des.sweep.metrics import COLUMNS, MISSED_MARKS
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 
 POINTS_MAX = 1_000_000
@@ -96,7 +100,7 @@ NEWEST = (
     NO_ANSWER, NO_ANSWER_IS_OPEN, "late_by_timeout", "timeout_wait_us", "measured_from_us",
     "measured_until_us", "late_fault_us", "primary_failed", "start_up_bias", "burst_bias",
     "unobserved", "clients_down_us", "no_client_us", "stopped_clients", "queue_grows",
-    "ends_in_outage",
+    "ends_in_outage", DECIDED, FIRST_DECISION, MISSED_MARKS,
 )  # fmt: skip
 """Programs for earlier releases may give a metric such a name. It replaces the measured column."""
 REPLACEABLE = ("throughput", "client_wait_us", "utilisation", *NEWEST)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 FAILED = ("failed_nodes", "failed_acceptors", "failed_leaders")
 ATTRIBUTE = "paxos_des"
-FORMAT_VERSION = 7
+FORMAT_VERSION = 8
 """Tables of version 1 have no provenance, and count a request's time from when it was sent. In
 version 2, `warm_up` is always a time. Up to version 3, points have no `group_sizes`. Up to
 version 4, `late_by_timeout` and `timeout_wait_us` are inferred from one run, and `client_retry_us`
@@ -73,6 +73,11 @@ def is_measured(table: "pd.DataFrame", *columns: str) -> bool:
     origin = provenance_of(table)
     varied = (key for point in origin.get("points", ())[:1] for key in point["columns"])
     return set(columns) <= set(table).difference(origin.get("metrics", ()), varied)
+
+
+def has_values(table: "pd.DataFrame", column: str) -> bool:
+    """Whether a column `is_measured` and applies to at least one run."""
+    return is_measured(table, column) and bool(table[column].notna().any())
 
 
 def scenarios_of(origin: Mapping[str, Any]) -> list[dict[str, Any]]:

@@ -1,5 +1,6 @@
 """Runs a sweep, and keeps what is finished."""
 
+import json
 import math
 import time
 import warnings
@@ -33,13 +34,18 @@ from paxos_des.sweep.cautions import (
     cautions,
     have_clients_finished,
     lacks_requests,
+    unreached_marks,
 )
 from paxos_des.sweep.client_downtime import (
     STOPPED_CLIENTS,
     UNOBSERVED,
 )
+from paxos_des.sweep.decisions import (
+    DECIDED,
+    clear_if_nothing_to_decide,
+)
 from paxos_des.sweep.measured_time import planned_points, window_of
-from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
+from paxos_des.sweep.metrics import COLUMNS, MISSED_MARKS, Meter, Row, Window
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
 from paxos_des.sweep.plan import (
@@ -196,14 +202,21 @@ def sweep(
                 violated += sum(row["verdict"] == "violated" for row in found)
                 if on_progress is not None:
                     on_progress(done, wanted_runs, violated)
-            store.add(key, rows)
+            store.add(key, _finished(rows, tasks[key][0]))
     idle.warn()
     table = store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
     _require_requests(table, points[0].scenario, wanted)
-    untested = *never_ran_sentences(unused), *stalls.sentences()
+    untested = *never_ran_sentences(unused), *unreached_marks(points, table), *stalls.sentences()
     for sentence in (*untested, *cautions(points, table, wanted, extend)):
         warnings.warn(sentence, UntestedWarning, stacklevel=2)
     return table
+
+
+def _finished(rows: list[Row], task: Task) -> list[Row]:
+    """Return the rows of a task's point as they are stored."""
+    if DECIDED not in (*task.cells, *task.functions.metrics):
+        clear_if_nothing_to_decide(rows, task.scenario)
+    return rows
 
 
 def _require_requests(table: pd.DataFrame, first: Scenario, settings: Settings) -> None:
@@ -345,6 +358,8 @@ def _run(task: Task, seed: int) -> _Measured:
     require_simulated(run)  # the other runs alone would give biased numbers
     row: Row = {**task.cells, "seed": seed, "verdict": run.verdict, "violation": None}
     row |= {"failure": None, **dict.fromkeys(COLUMNS)}
+    if marks := task.scenario.definition.declared.must_reach:
+        row[MISSED_MARKS] = json.dumps([mark for mark in marks if not run.reached.get(mark)])
     if run.first_violation is None:
         row |= meters[0].row(run)
         if run._stalls:

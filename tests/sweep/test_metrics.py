@@ -283,3 +283,9 @@ def test_every_mutant_can_be_measured() -> None:
             assert "(metrics.py" not in str(run.violations)
             if not run.violations:
                 meters[0].row(run)
+
+
+def test_utilisation_is_measured_if_clients_are_still_busy_at_the_end():
+    row = with_faults(clients=1, horizon="210ms", receive_cost={"acceptor-*": "1ms"})
+
+    assert row["utilisation"] == pytest.approx(1 / 21, rel=0.15)  # one Accept per round trip

@@ -21,6 +21,10 @@ from paxos_des.sweep.cautions import OVERLOADED_MIN, has_clients_share, spares_p
 from paxos_des.sweep.client_downtime import (
     NO_CLIENT,
 )
+from paxos_des.sweep.decisions import (
+    DECIDED,
+    FIRST_DECISION,
+)
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
     STYLE,
@@ -30,7 +34,6 @@ from paxos_des.sweep.figures.canvas import (
 )
 from paxos_des.sweep.figures.panel import (
     LETTER_IN,
-    SHARES,
     Horizontal,
     Panel,
     changing,
@@ -47,7 +50,9 @@ from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.provenance import (
     FAILED,
     cluster_sizes,
+    has_values,
     is_closed_loop,
+    is_measured,
     measured_numbers,
     point_keys,
     protocol_names,
@@ -73,6 +78,7 @@ LOAD = frozenset(
 """Keys that change how many requests there are in a second."""
 SETTINGS_MAX, SETTING_LETTERS_MAX = 8, 24
 BESIDE_LETTERS = 34
+_DECISION_TITLES = {DECIDED: "runs that decide", FIRST_DECISION: "mean time to the\nfirst decision"}
 _MARKS = {"↕": "too few runs or answers for a bound", "△": "clients still waited at the end"}
 
 
@@ -81,7 +87,8 @@ def plot_service(
 ) -> Figure:
     """Return a figure of what clients see: availability, and the 99th percentile of the latency.
 
-    Violated runs and own metrics have panels too. A panel without any value is left out.
+    Violated runs, custom metrics and the decisions of a protocol without clients have panels too.
+    A panel without any value is left out.
 
     Parameters
     ----------
@@ -194,6 +201,8 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
     panels += measured(*metrics)
     if not panels:  # no client hears an answer
         panels = measured("chosen", "leader_changes", "leaderless_us")
+    decisions = measured(*(name for name in _DECISION_TITLES if is_measured(table, name)))
+    panels = panels + decisions if has_values(table, "availability") else decisions + panels
     return measured("violated") + panels if table["violated"].any() or not panels else panels
 
 
@@ -202,7 +211,7 @@ def _changed_keys(origin: Mapping[str, Any]) -> set[str]:
 
 
 def _draw(axes: Axes, panel: Panel, horizontal: Horizontal, lines: Sequence[pd.Series]) -> None:
-    is_all_or_none = panel.column in SHARES and panel.shown.dropna().isin((0, 1)).all()
+    is_all_or_none = panel.is_share and panel.shown.dropna().isin((0, 1)).all()
     between = "-" if is_all_or_none and horizontal.is_count else ":"
     drawn = []
     for number, is_in_line in enumerate(lines):
@@ -221,6 +230,8 @@ def _title(panel: Panel, table: pd.DataFrame) -> str | None:
         return f"requests answered\nin {format_duration(int(table['deadline_us'].max()))}"
     if (panel.column, panel.statistic) == (NO_ANSWER, "max"):
         return f"longest time without\nan answer{panel.unit}"
+    if panel.column in _DECISION_TITLES and is_measured(table, panel.column):
+        return _DECISION_TITLES[panel.column] + panel.unit
     return {
         "late_by_timeout": "requests in time only\nwith a short timeout",
         "quorum_up": "time with a quorum",
@@ -265,7 +276,9 @@ def _add_legend(
 def _add_title(figure: Figure, table: pd.DataFrame, keys: Sequence[str]) -> None:
     """Say what was varied, and when nodes failed."""
     *others, last = map(column_title, keys)
-    title = f"What clients see, by {' and '.join(filter(None, (', '.join(others), last)))}"
+    is_clientless = has_values(table, DECIDED) and not has_values(table, "availability")
+    subject = "Decisions" if is_clientless else "What clients see"
+    title = f"{subject}, by {' and '.join(filter(None, (', '.join(others), last)))}"
     said = "; ".join((title, *_when_failed(provenance_of(table))))
     room = int(figure.get_figwidth() / LETTER_IN / 1.5)
     figure.suptitle(as_typed(folded(said, room)), size=11, weight="bold")

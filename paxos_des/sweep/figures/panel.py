@@ -24,6 +24,9 @@ from paxos_des.sweep.cautions import remark_on_throughput
 from paxos_des.sweep.client_downtime import (
     CLIENTS_DOWN,
 )
+from paxos_des.sweep.decisions import (
+    DECIDED,
+)
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
     MARKERS,
@@ -227,6 +230,7 @@ class Panel:
         can_be_logarithmic: bool = False,
     ) -> None:
         self.column, self.statistic = column, statistic
+        self.is_share = column in SHARES or (column == DECIDED and is_measured(table, column))
         self._source = table.attrs.get(ATTRIBUTE)
         found = self.points = estimates(table, column, by, statistic)
         self.is_empty = bool(found["estimate"].isna().all())
@@ -264,7 +268,7 @@ class Panel:
         if column in _OF_CLIENTS and measured_numbers(table, CLIENTS_DOWN).any():
             self._remarks.add("clients were down")
         self._do_runs_agree = pd.Series(data=False, index=found.index)
-        if column in SHARES and statistic == "mean":
+        if self.is_share and statistic == "mean":
             self._do_runs_agree |= np.isclose(
                 values, estimates(table, column, by, "max")["estimate"], rtol=0
             )
@@ -352,7 +356,7 @@ class Panel:
         """Label the vertical axis, and explain the marks that were drawn since the last call."""
         title = column_title(self.column, "" if self.statistic == "mean" else self.statistic)
         axes.set_ylabel(as_typed(title) + self.unit)
-        if self.column in SHARES:
+        if self.is_share:
             axes.yaxis.set_major_formatter(PercentFormatter(1))
         small: dict[str, Any] = {"size": "small", "pad": 13}
         self._notes |= self._remarks
@@ -430,7 +434,7 @@ def folded(text: str, width: int) -> str:
 def set_scale(axes: Axes, panel: Panel) -> None:
     """Choose the vertical scale and its limits."""
     least, most = panel.shown.min(), panel.shown.max()
-    if panel.column in SHARES:
+    if panel.is_share:
         if not NEARLY_ALL <= least < 1:
             axes.set_ylim(-0.07, 1.07)
     elif least > 0 and (top := axes.get_ylim()[1]) > WIDE * least:

@@ -1,0 +1,38 @@
+"""Measures whether and when a protocol without clients decides."""
+
+from collections.abc import Sequence
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.node.runtime.own_methods import calls
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.events import LearnEvent
+from paxos_des.sweep.sweep_hooks import Row
+
+DECIDED, FIRST_DECISION = "decided", "first_decision_us"
+
+
+class DecisionMeter:
+    """Records when a node first calls `learned`. The warm-up counts, because a single-decree
+    protocol decides only once.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._first_us: int | None = None
+        cluster.trace.observe(LearnEvent, self._on_learn)
+
+    def row(self) -> Row:
+        return {DECIDED: float(self._first_us is not None), FIRST_DECISION: self._first_us}
+
+    def _on_learn(self, event: LearnEvent) -> None:
+        if self._first_us is None:
+            self._first_us = event.time_us
+
+
+def clear_if_nothing_to_decide(rows: Sequence[Row], scenario: Scenario) -> None:
+    """Clear `decided` in a point's rows if the protocol does not use `learned`. For a leader
+    election, 0% would wrongly suggest a failure.
+    """
+    kinds = scenario.definition.kinds.values()
+    if not (any(row[DECIDED] for row in rows) or any(calls(kind, "learned") for kind in kinds)):
+        for row in rows:
+            row[DECIDED] = None
