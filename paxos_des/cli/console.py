@@ -18,7 +18,6 @@ from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from io import StringIO
 from pathlib import Path
-from textwrap import wrap
 from typing import TYPE_CHECKING, TextIO
 
 import msgspec
@@ -26,6 +25,7 @@ import msgspec
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cli.options import STANDARD_OUTPUT, wrap_command
 from paxos_des.errors import printable
+from paxos_des.report.layout import wrap_line
 from paxos_des.support.shell_words import is_windows
 
 if TYPE_CHECKING:
@@ -137,8 +137,8 @@ def print_pictures(*files: Path | None) -> None:
 
 
 def print_page(text: str) -> None:
-    """Print text that has lines already; at a narrow terminal, long ones are wrapped."""
-    width = output_width()
+    """Print text that has lines already. On a terminal, they are wrapped and highlighted."""
+    width, has_colour = output_width(), _console().color_system is not None
     for line in text.splitlines():
         if len(line) > width and (command := re.fullmatch(r"(\w[\w ]*?) {2,}(paxos-des .*)", line)):
             print_command(*command.groups())  # a shell has to read it as one line
@@ -146,9 +146,7 @@ def print_page(text: str) -> None:
         if len(line) > width and line.startswith("paxos-des "):
             sys.stdout.write(wrap_command(line, width))
             continue
-        label = re.match(r" *(#\d+ +)?(\S+( [µm]?s)? {2,})?", line)
-        indent = " " * (label.end() if label else 0)
-        parts = wrap(line, width, subsequent_indent=indent) if len(line) > width else [line]
+        parts = wrap_line(line, width, has_colour=has_colour)
         sys.stdout.writelines(f"{part}\n" for part in parts)
 
 

@@ -32,7 +32,7 @@ BROKEN_PIPE = 141
 """What a shell reports of a program that SIGPIPE ended: nobody reads our output any more."""
 COMPLETE = "_PAXOS_DES_COMPLETE"
 _SPELL_OUT = "paxos-des"
-_IN_ASCII = str.maketrans({"→": "->", "↔": "<->", "…": "...", "✗": "x"})
+_IN_ASCII = str.maketrans({"→": "->", "←": "<-", "↔": "<->", "…": "...", "✗": "x"})
 
 
 def main(

@@ -39,9 +39,9 @@ def comparison(failure: Failure) -> str:
     return (
         f"{name}, {failure.check} is not violated.\n"
         f"Both runs are the same until {format_duration(at)}. "
-        f"The failing run goes on like this:\n\n"
+        f"The failing run continues:\n\n"
         f"{draw(failing[shown], wording)}\n"
-        f"The passing run goes on like this:\n\n{draw(passing[shown], wording)}"
+        f"The passing run continues:\n\n{draw(passing[shown], wording)}"
     )
 
 

@@ -3,14 +3,13 @@
 # ruff: noqa: ANN401 - data of any protocol
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import takewhile
 from typing import Any
 
 from paxos_des.node import Request
 from paxos_des.node.runtime.commands import Command
-from paxos_des.node.values import fields_of
 from paxos_des.report.snapshots import ABSENT as ABSENT  # noqa: PLC0414 - it was released here
 from paxos_des.report.snapshots import ELSEWHERE, TOO_LARGE, FieldName, ObjectCopy, is_same, opened
 from paxos_des.report.value_text import describe_data
@@ -130,23 +129,25 @@ def describe_path(path: tuple[Any, ...]) -> str:
 
 
 def describe_update(
-    update: Update, describe: Callable[[Any], str] = describe_data, sets: str = "="
+    update: Update,
+    describe: Callable[[Any], str] = describe_data,
+    sets: str = "=",
+    is_mentioned: Callable[[str, Any], bool] | None = None,
 ) -> str:
     """Return `term: 1 → 2`. Of a list, only the end that differs is shown: `log[7:]: … → …`.
-    `sets` stands before a value that has no old one.
+    `sets` stands before a value that has no old one. With `is_mentioned`, records are abbreviated
+    further, but keep each field for whose name and value it returns True.
     """
     name, old, new = describe_path(update.path), update.old, update.new
     if old is ABSENT:
         return f"{name} {sets} {describe(new)}"
     if new is ABSENT:
-        return f"{name}: {describe(old)} is deleted"
-    if type(old) is type(new) and _is_record(type(old)):
-        changed = updates_between(opened(old).fields, opened(new).fields)
-        parts = (describe_update(one, describe).replace(": ", " ", 1) for one in changed)
-        return f"{name}: {', '.join(parts)}"
+        return f"del {name} (was {describe(old)})"
+    if _is_record(old) and _is_record(new):
+        return _describe_records(update, describe, is_mentioned)
     if type(old) is type(new) is frozenset and len(old | new) > _LISTED and old != new:
-        sides = (("loses", old - new), ("gains", new - old))
-        return f"{name} {' and '.join(f'{verb} {describe(one)}' for verb, one in sides if one)}"
+        sides = (("-=", old - new), ("|=", new - old))
+        return "; ".join(f"{name} {sign} {describe(items)}" for sign, items in sides if items)
     if type(old) is type(new) is str and (start := _common_length(old, new)) > _TEXT_SHOWN:
         name, old, new = f"{name}[{start}:]", old[start:], new[start:]
     if type(old) is type(new) and type(old) in (list, tuple) and len(old) != len(new):
@@ -157,12 +158,49 @@ def describe_update(
             name, old, new = f"{name}[:{len(old) - len(new)}]", old[: -len(new)], []
         elif start:
             name, old, new = f"{name}[{start}:]", old[start:], new[start:]
-    return f"{name}: {describe(old)} → {describe(new)}"
+    return _describe_replacement(name, describe(old), describe(new))
 
 
-def _is_record(kind: Any) -> bool:
-    """Whether the fields of a class are separate values, unlike those of a ballot or a request."""
-    return len(fields_of(kind)[0] or ()) >= _LISTED and kind not in (Request, Command)
+def _describe_replacement(name: str, old: str, new: str) -> str:
+    if old == new:
+        return f"{name} changes in a part that is not shown: {new}"
+    return f"{name}: {old} → {new}"
+
+
+def _describe_records(
+    update: Update, describe: Callable[[Any], str], is_mentioned: Callable[[str, Any], bool] | None
+) -> str:
+    """Describe the replacement of one record with another by the fields that differ."""
+    old, new = opened(update.old), opened(update.new)
+    changes = updates_between(old.fields, new.fields)
+    shown = set()
+    for change in changes:
+        is_empty = type(change.new) in (dict, list, tuple, frozenset) and not change.new
+        is_minor = change.new is ABSENT or (is_empty and not old.fields.get(change.path[0]))
+        if not (is_mentioned and is_minor and old.name != new.name):
+            shown.add(change.path[0])
+    for name, value in (*old.fields.items(), *new.fields.items()):
+        if is_mentioned and is_mentioned(name, value):
+            shown.add(name)
+    if old.name == new.name and len(changes) == len(shown) == 1:
+        return describe_update(replace(changes[0], path=update.path + changes[0].path), describe)
+
+    def abbreviated(record: ObjectCopy) -> str:
+        names = [name for name in record.fields if name in shown]
+        parts = [f"{name}={describe(record.fields[name])}" for name in names]
+        if len(names) < len(record.fields):
+            parts.append("…")
+        return f"{record.name}({', '.join(parts)})"
+
+    return _describe_replacement(describe_path(update.path), abbreviated(old), abbreviated(new))
+
+
+def _is_record(value: Any) -> bool:
+    """Whether the fields of a value are independent, unlike those of a ballot or a request."""
+    record = opened(value)
+    if type(record) is not ObjectCopy or record.name in (Request.__name__, Command.__name__):
+        return False
+    return len(record.fields) >= _LISTED
 
 
 def _common_length(one: Any, other: Any) -> int:

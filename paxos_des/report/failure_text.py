@@ -125,7 +125,7 @@ def _commands(failure: Failure, file: str) -> Iterator[str]:
     yield from replay_rows(failure, file)
     yield f"shrink     {file_command('shrink', file, protocol)}"
     yield f"show       {file_command('show', file, protocol)}"
-    yield f"page       {file_command('show', file, protocol, '--html', page)}"
+    yield f"report     {file_command('show', file, protocol, '--html', page)}"
 
 
 def _numbered(items: Sequence[str], start: int = 1) -> Iterator[str]:

@@ -181,7 +181,7 @@ class Overview:
             found = quantiles([end - start for start, end in self.answered_us])
             yield (
                 f"{len(self.answered_us):,} of {pluralize(len(self.exchanges), 'request')} "
-                f"answered: median wait {rounded(found['p50'])}, longest {rounded(found['max'])}."
+                f"answered: median latency {rounded(found['p50'])}, max {rounded(found['max'])}."
             )
         if self.unanswered_us:
             yield f"{self.describe_unanswered()}."
@@ -204,7 +204,7 @@ class Overview:
         sent = f"at {first}" if first == last else f"from {first} to {last}"
         return (
             f"{pluralize(len(self.unanswered_us), 'request')}, sent {sent}, "
-            f"had no answer when the run ended at {rounded(self.end_us)}"
+            f"had no response when the run ended at {rounded(self.end_us)}"
         )
 
 

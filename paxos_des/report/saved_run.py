@@ -44,7 +44,7 @@ def _failure_of(run: Run, where: str) -> Failure:
     """
     if run.first_violation is None:
         problem = f"only a run that violates a check can be saved, and this one is {run.verdict}"
-        reject_file(where, f"{problem}. To repeat it, call {run!r}")
+        reject_file(where, f"{problem}. To reproduce it, call {run!r}")
     check_size(run.scenario, where)
     found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run.checks)
     others = []
@@ -56,6 +56,6 @@ def _failure_of(run: Run, where: str) -> Failure:
             return failure
         others.append(failure)
     if not others:
-        problem = "a failure file holds only a scenario and a schedule, and they do not repeat"
-        reject_file(where, f"{problem} this violation. To repeat it, call {run!r}")
+        problem = "a failure file holds only a scenario and a schedule, which do not reproduce"
+        reject_file(where, f"{problem} this violation. To reproduce it, call {run!r}")
     return others[0]

@@ -51,5 +51,5 @@ def _describe_delays(scenario: Scenario) -> str:
         time = f"a median of {time}"
     time += " by default"  # overrides, faults and a seed change it
     if scenario != scenario.without_bandwidth():
-        time += ", plus the time for their size"
+        time += ", plus transmission time"
     return f"; messages{'' if shown == every else ' between servers'} take {time}"

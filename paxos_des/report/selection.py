@@ -16,7 +16,7 @@ _FOLD_MIN = 3
 """Fewer repeated events in a row are easier to read than a line about them."""
 _ROUTINE_MIN = 5
 _NAMES_MAX = 5
-_LEFT_OUT = "… {:,} left out"
+_LEFT_OUT = "… {:,} omitted"
 _WITHOUT_EFFECT = frozenset(("deliver", "drop", "timer", *SENDS))
 _PROGRESS = frozenset(("invoke", "complete", "learn"))
 

@@ -97,7 +97,7 @@ def node_attributes(node: Node) -> dict[str, Any]:
 
 
 def stored_name(key: object) -> str:
-    return f"storage[{key}]"
+    return f"storage[{key!r}]"
 
 
 def readable_name(name: str, others: Collection[str]) -> str:
@@ -260,7 +260,7 @@ class Copier:
         if kind in SCALARS or kind is Description or value is earlier or issubclass(kind, Enum):
             return value
         if len(self._outer) >= DEPTH_MAX or id(value) in self._outer:
-            return value if _is_constant(value) else "…"
+            return value if _is_constant(value) else Description("…")
         self._outer.append(id(value))
         copy = self._copy_parts(value, earlier, path)
         self._outer.pop()
@@ -272,7 +272,7 @@ class Copier:
         kind: Any = type(value)
         names, is_frozen = fields_of(kind)
         if kind is Storage and (path or self._outer[1:]):  # its items have names of their own
-            return "<storage>"
+            return Description("<storage>")
         if names is not None and (is_frozen or not _is_of_simulator(kind)):
             fields = {name: getattr(value, name) for name in names}
             copy = self._copy_fields(kind.__name__, fields, earlier, path)
@@ -344,19 +344,20 @@ class Copier:
         kind: Any = type(value)
         name, package = kind.__name__, kind.__module__.partition(".")[0]
         if issubclass(kind, Node | Runtime):
-            return value.name
+            return Description(value.name)
         if path[1:] and type(path[-1]) is FieldName and id(value) in self._attribute_names:
-            return f"<{self._attribute_names[id(value)]}>"  # one helper of the node knows another
+            # One helper of the node refers to another.
+            return Description(f"<{self._attribute_names[id(value)]}>")
         if package.lstrip("_") in _OF_HANDLES or kind is ModuleType:
-            return f"<{name}>"
+            return Description(f"<{name}>")
         is_of_python = package in sys.stdlib_module_names
         if issubclass(kind, type) or (is_of_python and callable(value)):
-            return f"<{getattr(value, '__name__', name)}>"
+            return Description(f"<{getattr(value, '__name__', name)}>")
         is_library = package not in (self._package, "paxos_des") and _has_repr_of_library(kind)
         if is_library or _is_of_simulator(kind):
             text = repr(value)
             has_address = " at 0x" in text  # which differs in each process
-            return f"<{name}>" if has_address else Description(text)
+            return Description(f"<{name}>" if has_address else text)
         has_private = self._has_private and not is_of_python
         every = readable(plain_attributes(value))
         fields = every if has_private else {key: every[key] for key in every if key[0] != "_"}

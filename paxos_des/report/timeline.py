@@ -35,7 +35,7 @@ FAULTS = (*_FAULTS, "nemesis")
 _OTHER_EFFECTS = {
     "apply": "applies the command", "snapshot": "takes a snapshot",
     "install": "installs a snapshot", "truncate": "truncates the log",
-    "recover": "has read its disk", "recovering": "begins to recover",
+    "recover": "has read its disk", "recovering": "starts recovery",
     "recovered": "has recovered",
 }  # fmt: skip
 _EFFECTS = {"learn", "complete", "emit", *_OTHER_EFFECTS} - {"recover"}
@@ -321,7 +321,7 @@ def _add_effect(event: TimelineEvent, entry: Entry) -> None:
             event.details.append(("gives up ", format_value(entry["command"])))
         case "complete":
             result = f": {short_repr(entry['result'])}" if "result" in entry else ""
-            event.details.append(("gets the reply to ", format_value(entry["command"]), result))
+            event.details.append(("receives the reply to ", format_value(entry["command"]), result))
         case other:
             effect = (_OTHER_EFFECTS.get(other, truncate(other)),)
             if effect not in event.details:

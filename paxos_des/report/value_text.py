@@ -32,8 +32,6 @@ DATA_MAX, _TEXT_MAX = 240, 60
 _ITEMS_SHOWN = (16, 6, 3, 2, 1)
 _ITEM_SIZE = 10
 """Characters that an item is taken to have, where there is room for more than these."""
-_LIKE_NO_TEXT = re.compile(r"|None|True|False|-?[\d.]+|.*[\s,].*", re.DOTALL)
-"""A text that gets quotes, because it would read like another value, or like several."""
 _RECORD_MAX = 4
 """Items of a sequence that has a number and is shown whole: it may be a ballot or an operation."""
 _VECTOR_MAX = 7
@@ -65,7 +63,7 @@ def format_value(value: object) -> ValueText:
     elif commands := _batched_in(value):
         words = truncate(f"a batch of {len(commands)}: {', '.join(map(format_value, commands))}")
     elif isinstance(value, dict | list):
-        words = describe_data(value, _TEXT_MAX)
+        words = describe_name(value, _TEXT_MAX)
     else:
         words = truncate(str(value))
     text = ValueText(words)
@@ -126,7 +124,7 @@ def describe_data(
     matters: Callable[[Any], bool] | None = None,
     named: frozenset[str] = frozenset(),
 ) -> str:
-    """Return a value in at most so many characters. If it is too long, collections keep the items
+    """Return a value in Python notation. If it is longer than `size`, collections keep the items
     that are `named`, each that `matters`, and their last ones, because they grow there.
     """
     for items in (size // _ITEM_SIZE, *_ITEMS_SHOWN) if size > DATA_MAX else _ITEMS_SHOWN:
@@ -136,6 +134,14 @@ def describe_data(
             return text
     size = size if matters is None else max(size, DATA_MAX)  # a cut might hide what matters
     return text if len(text) <= size else f"{text[: size // 2]}…{text[1 - size // 2 :]}"
+
+
+def describe_name(value: object, size: int = DATA_MAX) -> str:
+    """Return a value for use in a sentence: a string without quotes, a request without brackets."""
+    if type(value) is str and value:
+        return describe_data(Description(value), size)
+    text = describe_data(value, size)
+    return text[1:-1] if _request_in(opened(value), DEPTH_MAX) else text
 
 
 def shortened(sentence: object) -> str:
@@ -181,8 +187,7 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
     if isinstance(value, Enum):
         return str(value.name)
     if value is None or isinstance(value, str | int | float):
-        is_unclear = type(value) is str and _LIKE_NO_TEXT.fullmatch(value)
-        return _quoted(str(value)) if is_unclear else str(value)
+        return _quoted(value) if type(value) is str else str(value)
     if not depth:
         return "…"
 
@@ -196,12 +201,8 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
     is_ours = is_of_package(type(value)) and type(value) is not ObjectCopy
     is_tuple = isinstance(value, tuple)
     value = opened(value)
-    fields = value.fields if isinstance(value, ObjectCopy) else value
-    if isinstance(value, ObjectCopy) and value.name == "Command":
-        fields = list(fields.values())
-    is_whole = isinstance(fields, list) and (depth == DEPTH_MAX or fields is not value)
-    if asked := command_of(fields) if is_whole else request_in_data(fields):
-        return describe_request(*asked, inner)
+    if request := _request_in(value, depth):
+        return f"<{describe_request(*request, inner)}>"
     match value:
         case {"$type": "set" | "dict" as kind, "items": list(parts)}:
             if kind == "set":
@@ -213,7 +214,7 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
             named = {key: one for key, one in named.items() if not (is_ours and one is None)}
             if named and is_ours and is_tuple:  # such as a ballot
                 return f"({', '.join(map(inner, named.values()))})"
-            return f"{name}({', '.join(f'{key} {inner(one)}' for key, one in named.items())})"
+            return f"{name}({', '.join(f'{key}={inner(one)}' for key, one in named.items())})"
         case dict() if len(value) <= _VECTOR_MAX and all(
             type(one) is int and isinstance(key, str) and NODE_NAME.fullmatch(key)
             for key, one in value.items()
@@ -231,6 +232,15 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
     return repr(value) if copy is value else inner(copy)
 
 
+def _request_in(value: Any, depth: int) -> tuple[str, int, Any] | None:
+    """Return the client, number and operation if an `opened` value is a request."""
+    fields = value.fields if isinstance(value, ObjectCopy) else value
+    if isinstance(value, ObjectCopy) and value.name == "Command":
+        fields = list(fields.values())
+    is_whole = isinstance(fields, list) and (depth == DEPTH_MAX or fields is not value)
+    return command_of(fields) if is_whole else request_in_data(fields)
+
+
 def _quoted(text: str) -> str:
     """Return a text in quotes. Unlike `repr`, this leaves its own characters as they are."""
     return f'"{text}"' if "'" in text else f"'{text}'"
@@ -239,6 +249,6 @@ def _quoted(text: str) -> str:
 def _describe_set(members: list[str], style: _Style) -> str:
     """Return all members, or their number and the named ones, because a set has no last ones."""
     if len(members) > max(style.items, _RECORD_MAX):
-        named = ", ".join(sorted(style.named.intersection(members)))
+        named = ", ".join(sorted(text for text in members if text.strip("'") in style.named))
         return f"{{{len(members):,} items{named and f', with {named}'}}}"
     return f"{{{', '.join(sorted(members))}}}" if members else "set()"

@@ -6,7 +6,14 @@ from collections.abc import Mapping
 from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.node.values.requests import command_of
-from paxos_des.report.value_text import Text, describe_data, format_value, shortened, truncate
+from paxos_des.report.value_text import (
+    Text,
+    describe_data,
+    describe_name,
+    format_value,
+    shortened,
+    truncate,
+)
 from paxos_des.sim.describe import stored_item
 
 Entry = Mapping[str, Any]
@@ -35,13 +42,13 @@ class Wording:
         """Return what a message says."""
         items = message.items() if isinstance(message, dict) else ()
         return ", ".join(
-            f"{name} {describe_data(one)}" if name else describe_data(one)
+            f"{name}={describe_data(one)}" if name else describe_name(one)
             for name, one in items
             if name != "type"
         )
 
     def field(self, name: str, value: object) -> str:
-        return format_value(value) if command_of(value) else describe_data(value)
+        return format_value(value) if command_of(value) else describe_name(value)
 
     def caption(self, message: Mapping[str, Any]) -> Caption:
         return Caption("", self.fields(message))

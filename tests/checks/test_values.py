@@ -15,7 +15,7 @@ from paxos_des.node.runtime.commands import Command
 from paxos_des.node.values.encoding import message_identity, to_json
 from paxos_des.node.values.equality import recorded
 from paxos_des.report.snapshots import snapshot_of
-from paxos_des.report.value_text import as_json, describe_data, format_value
+from paxos_des.report.value_text import as_json, describe_data, describe_name, format_value
 from paxos_des.sim.choices import Choice, ChoiceKey
 from paxos_des.sim.describe import describe, describe_between, describe_message
 
@@ -30,10 +30,11 @@ def test_all_forms_of_a_request_read_the_same(operation):
     words = describe_value(command)
 
     for form in (command, as_json(command), recorded(request), to_json(request)):
-        assert {describe_value(form), describe_data(form)} == {words}
-        assert {describe_value([7, form]), describe_data([7, form])} == {f"[7, {words}]"}
+        assert {describe_value(form), describe_name(form)} == {words}
+        assert describe_value([7, form]) == f"[7, {words}]"
+        assert describe_data([7, form]) == f"[7, <{words}>]"
         assert format_value(as_json(form)) == words
-    assert {describe_data(snapshot_of(one)) for one in (command, request)} == {words}
+    assert {describe_data(snapshot_of(one)) for one in (command, request)} == {f"<{words}>"}
     assert words in describe_message(as_json(message_identity(messages.Request(command))))
     key = ChoiceKey("operation", ("client-1",), '{"sequence":3}', 1)
     assert words in describe(Choice(key, json.dumps(operation)))

@@ -89,7 +89,7 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
 
     assert code == 1
     assert "1 distinct" in printed
-    (again,) = re.findall(r"^(paxos-des show .*) --step N$", printed, re.MULTILINE)
+    (again,) = re.findall(r"^inspect +(paxos-des show .*) --step N$", printed, re.MULTILINE)
     program, *arguments = shlex.split(again)  # as a shell would
     assert program == "paxos-des"
     assert in_process(*arguments)[::2] == (0, "")

@@ -138,7 +138,7 @@ def test_show_decodes_a_failure_and_a_trace(failure, tmp_path, is_trace):
     failure.replay().trace.save(tmp_path / "trace.jsonl")
     code, said, _ = in_process("show", str(file), "--trust", "--all")
     assert code == 0
-    for words in ("POST /take: who client-1", "200 OK", "number 0, note", "fsync /node/log"):
+    for words in ("POST /take: who='client-1'", "200 OK", "number=0, note", "fsync /node/log"):
         assert words in said
     assert "files[" not in said
 

@@ -168,7 +168,7 @@ def test_a_violation_that_needs_extend_is_not_saved():
 
     run = simulate(Scenario(protocol="minds.py:TwoMinds"), extend=learn_another_value)
 
-    with pytest.raises(InputError, match="do not repeat this violation"):
+    with pytest.raises(InputError, match="do not reproduce this violation"):
         run.save("run.json")
 
 

@@ -37,7 +37,7 @@ def test_steps_show_changes_lost_state_and_the_sides_of_a_partition():
     run = simulate(Scenario(protocol=Forgetful, nodes=3, delay="1ms", faults=faults, horizon="1s"))
     text = "\n".join("".join(step.text) for step in tell(run).steps)
 
-    assert "node-0 gets Hello(number 7) from itself" in text
+    assert "node-0 ← itself  Hello(number=7)" in text
     assert "Changed since its crash:\nvote: 7 → None" in text
     assert "cut node-1 ↔ node-0, node-2" in text
     assert "node-0 down from 10 ms to 15 ms" in run.picture()
@@ -78,7 +78,7 @@ def test_a_message_that_waits_for_a_write_has_a_step():
 
     steps = ["".join(step.text) for step in tell(run).steps]
     assert (
-        "node-0, when its write is durable: stores vote = 7\nsends Hello(number 8) to node-1"
+        "node-0, when its write is durable: stores vote = 7\nsends Hello(number=8) to node-1"
         in steps
     )
 
@@ -90,7 +90,7 @@ def test_a_change_in_place_deep_in_a_long_value_is_named():
     (update,) = updates_between({"log": old}, {"log": snapshot_of(log, old)})
 
     assert (update.path, update.old, update.new) == (("log", 7, "term"), 1, 2)
-    assert describe_update(update) == "log[7][term]: 1 → 2"
+    assert describe_update(update) == "log[7]['term']: 1 → 2"
 
 
 def test_an_object_of_asyncio_is_shown_by_its_class_alone():

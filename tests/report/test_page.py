@@ -83,7 +83,7 @@ def test_nothing_is_said_to_be_wrong_in_a_run_of_the_correct_protocol(name: str)
 
     text = "\n".join("".join(step.text) for step in story.steps)
     assert text
-    assert not re.findall("violated|second value|used before|has lost its vote", text)
+    assert not re.findall("violated|second value|reused ballot|no longer has its vote", text)
 
 
 @pytest.mark.parametrize("mutant", ["accept-below-promise", "nack-as-promise", "volatile-promise"])
@@ -144,7 +144,7 @@ def test_any_attribute_of_a_node_can_be_shown() -> None:
     assert run.verdict == "violated"
     assert page_of(run)
     assert "count = 500" in state
-    assert f"chain = {'Link(before ' * 8}…{')' * 8}" in state
+    assert f"chain = {'Link(before=' * 8}…{')' * 8}" in state
     assert "stubborn = <Stubborn: ValueError>" not in state  # it never changes
     assert any("seen = {500 items}" in part for part in state)
 

@@ -65,8 +65,8 @@ def test_a_long_diagram_shows_the_proof_of_the_violation_only(run: Run) -> None:
     lines = diagram_of(run.trace, run.first_violation, PaxosWording(), lines_max=2).splitlines()
 
     assert [line[0] for line in lines[1:6]] == [" ", ">", " ", " ", ">"]
-    assert [line.strip() for line in lines if "left out" in line] == [
-        "… 30 left out", "… 1 left out",
+    assert [line.strip() for line in lines if "omitted" in line] == [
+        "… 30 omitted", "… 1 omitted",
     ]  # fmt: skip
 
 
@@ -85,11 +85,11 @@ def test_a_diagram_without_a_violation_shows_the_first_events_and_all_faults(
         diagram_of(everything.trace, None, PaxosWording(), lines_max=lines) for lines in (30, 10**6)
     )
 
-    start, rest = short.split("left out", 1)
+    start, rest = short.split("omitted", 1)
     assert len(re.findall(r"^ *[\d.]+ [µm]?s ", start, re.MULTILINE)) == 30
     assert all("!" in line for line in re.findall(r"^ *[\d.]+ [µm]?s .*", rest, re.MULTILINE))
     assert short.count("!") == whole.count("!")
-    assert re.search(r"… [\d,]+ left out", short)
+    assert re.search(r"… [\d,]+ omitted", short)
     assert "nemesis" in whole.splitlines()[0]
     assert re.search(r"^ *[\d.]+ m?s .*!.*(crashes|is paused)", whole, re.MULTILINE)
 

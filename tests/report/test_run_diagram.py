@@ -74,7 +74,7 @@ def diagram():
 
 
 def test_counted_heartbeats_are_folded_but_a_counter_that_falls_is_not(diagram):
-    assert re.search(r"… \d\d left out, like earlier ones: .*timer beat", diagram)
+    assert re.search(r"… \d\d omitted, like earlier ones: .*timer beat", diagram)
     assert diagram.count("timer beat\n") < 10
     assert "count: 49 → 0; sends StillAliveHere to node-1\n" in diagram
 
@@ -82,12 +82,12 @@ def test_counted_heartbeats_are_folded_but_a_counter_that_falls_is_not(diagram):
 def test_a_message_that_changes_nothing_is_folded_after_its_first_time():
     diagram = diagram_of_run(simulate(beats().replace(protocol=Repeats), schedule=[]))
 
-    assert diagram.count("words again") == 1
-    assert "… 3 left out, like earlier ones: StillAliveHere\n" in diagram
+    assert diagram.count("words='again'") == 1
+    assert "… 3 omitted, like earlier ones: StillAliveHere\n" in diagram
 
 
 def test_the_type_and_the_fields_of_a_message_are_whole(diagram):
-    assert "StillAliveHere: words 'very" in diagram
+    assert "StillAliveHere: words='very" in diagram
     assert "much' after 1 ms" in diagram
 
 

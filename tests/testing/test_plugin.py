@@ -51,7 +51,7 @@ def test_a_failure_is_described_and_saved_in_the_folder(
     text = done.stdout.str()
     assert "fault: lose the Accept of slot 0, ballot (1, 1) from leader-1 to acceptor-0" in text
     assert len(re.findall(r"(?m)^E .*proposals is violated at 43 ms", text)) == 1
-    assert re.search(r"16\.5 ms  acceptor-\d gets Accept", text)
+    assert re.search(r"16\.5 ms  acceptor-\d ← leader-\d  Accept", text)
     assert ("run=simulate(Scenario.named('duel')" in text) == (tests == 2)
     commands = set(re.findall(r"paxos-des replay (\S+\.json)", text))
     assert len(commands) == tests

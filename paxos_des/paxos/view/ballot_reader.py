@@ -13,6 +13,7 @@ from paxos_des.paxos.checks.counting import counted_acceptors, describe_counted
 from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.messages import Accept, Nack, Prepare
 from paxos_des.paxos.view.paxos_wording import VOTES_SHOWN, format_ballot
+from paxos_des.report.snapshots import FieldName, ValuePath, stored_name
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import Reader, as_value
 from paxos_des.report.value_text import format_value
@@ -48,11 +49,39 @@ class BallotReader(Reader):
             "install": self._read_snapshot,
             "truncate": self._read_truncation,
         }
+        self._known_votes: set[tuple[NodeId, Slot, str]] = set()
         for entry in entries:
+            self._note_votes(entry)
             message = entry.get("message")
             if isinstance(message, dict) and message.get("type") == "Accept":
                 key = entry["node"], format_ballot(message["ballot"]), message["slot"]
                 self.proposed.setdefault(key, message["value"])
+
+    def _note_votes(self, entry: Entry) -> None:
+        """Record a vote that an acceptor sends before the trace shows it on disk."""
+        match entry:
+            case {"event": "durable", "value": {"type": "Voted", "slot": slot, "ballot": ballot}}:
+                self._known_votes.add((entry["node"], slot, format_ballot(ballot)))
+            case {"event": "recover", "votes": votes}:
+                for slot, ballot, _ in votes:
+                    self._known_votes.add((entry["node"], slot, format_ballot(ballot)))
+            case {"event": "send", "message": {"type": "Accepted", "slot": slot} as vote}:
+                node, ballot = entry["node"], format_ballot(vote.get("ballot"))
+                if node in self.voters and (node, slot, ballot) not in self._known_votes:
+                    self._known_votes.add((node, slot, ballot))
+                    self.unsynced_votes.append(
+                        (entry["index"], slot, ballot, node, vote.get("value"))
+                    )
+
+    def stored_at(self, entry: Entry) -> ValuePath | None:
+        match entry.get("message") or entry.get("value"):
+            case {"type": "Voted" | "Accepted", "slot": int(slot)}:
+                return FieldName("votes"), slot
+            case {"type": "Promised" | "Promise", "slot": int(slot)}:
+                return FieldName("promises"), slot
+            case {"type": "Promised" | "Promise"}:
+                return (FieldName(stored_name("promised")),)
+        return None
 
     def values_in(self, entry: Entry) -> Iterator[Any]:
         yield from super().values_in(entry)
@@ -73,8 +102,8 @@ class BallotReader(Reader):
                     refusals[call.sender, preparer] += preparer != call.sender
         for (leader, preparer), count in sorted((+refusals).items()):
             yield (
-                f"The acceptors refuse {pluralize(count, 'Accept')} of {leader}, because "
-                f"{preparer}'s Prepare with a higher ballot has come first."
+                f"The acceptors reject {pluralize(count, 'Accept')} from {leader}, because "
+                f"{preparer}'s Prepare with a higher ballot arrived first."
             )
 
     def _read_message(self, row: int, entry: Entry) -> None:
@@ -136,9 +165,9 @@ class BallotReader(Reader):
         chosen.append((row, ballot, value))
         self.quorums.on_chosen(slot, as_value(value))
         if value not in before:
-            again = "A second value is chosen. Now " if before else ""
-            votes = f"{join_names(voters)} have voted for it in ballot {ballot}"
-            text = again, format_value(value), f" is chosen in slot {slot}: {votes}"
+            again = "a second value, " if before else ""
+            votes = f"by {join_names(voters)} in ballot {ballot}"
+            text = f"chosen in slot {slot}: {again}", format_value(value), f", {votes}"
             self._add(row, "chosen", *text, slot=slot)
 
     def _read_election(self, row: int, entry: Entry) -> None:
@@ -150,25 +179,24 @@ class BallotReader(Reader):
             (name, vote) for name in dict.fromkeys(promises) for vote in reported.get(name, ())
         ]
         first = entry.get("from_slot")
-        every = f"from slot {first} on" if first else "for all slots"
-        where = every if slot is None else f"in slot {slot}"
-        again = ", which was used before," if (ballot, slot) in self.led else ""
+        every = f" from slot {first} on" if first else ""
+        where = every if slot is None else f" in slot {slot}"
+        again = "reused ballot " if (ballot, slot) in self.led else ""
         self.led.add((ballot, slot))
         counted = describe_counted(promises) or "nobody"
-        text = [f"{leader} ends phase 1 of ballot {ballot}{again} {where}"]
-        text.append(f" with promises from {counted} (")
-        text.append("reported votes: " if votes else "no vote is reported")
-        for number, (acceptor, (voted_slot, voted, value)) in enumerate(votes[:VOTES_SHOWN]):
+        text = [f"{leader} completes phase 1 of {again}{ballot}{where}: promises from {counted}"]
+        if not votes:
+            text.append(", no votes")
+        for acceptor, (voted_slot, voted, value) in votes[:VOTES_SHOWN]:
             here = f" in slot {voted_slot}" if slot is None else ""
-            text += ["; " * bool(number) + f"{acceptor} for ", format_value(value)]
+            text += ["\n", f"{acceptor} reported a vote for ", format_value(value)]
             text.append(f"{here} in ballot {format_ballot(voted)}")
         if len(votes) > VOTES_SHOWN:
-            text.append(f"; and {len(votes) - VOTES_SHOWN:,} more")
-        text.append(")")
+            text += ["\n", f"… and {pluralize(len(votes) - VOTES_SHOWN, 'more vote')}"]
         if slot is None:
             self.elections[ballot].append(row)
         elif (leader, ballot, slot) in self.proposed:
-            text += [". It proposes ", format_value(self.proposed[leader, ballot, slot])]
+            text += ["\n", "proposes ", format_value(self.proposed[leader, ballot, slot])]
         self._add(row, "event", *text, slot=slot)
 
     def _read_learned(self, row: int, entry: Entry) -> None:
@@ -204,5 +232,5 @@ class BallotReader(Reader):
             if is_lost and slot >= self.truncated_below[node]:
                 ballot = format_ballot(vote["ballot"])
                 self.tables[slot].cells.append((row, ballot, node, "lost", vote["value"]))
-                self._add(row, "fault", f"{node} has lost its vote in slot {slot}", slot=slot)
+                self._add(row, "fault", f"{node} no longer has its vote in slot {slot}", slot=slot)
                 del self.votes[node][slot]

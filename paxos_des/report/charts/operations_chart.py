@@ -82,7 +82,7 @@ class OperationsChart:
             self.bars.append(Bar(label, ends.index(one.invoked), end, is_proof))
 
     def _caption(self, marked: str, /) -> str:
-        text = f"Operations from request to answer. No order explains the results {marked}."
+        text = f"Operations from request to response. No order explains the results {marked}."
         more = f" Not shown: {pluralize(self.left_out, 'earlier operation')}."
         return text + more * bool(self.left_out)
 
@@ -145,7 +145,7 @@ class OrderChart(OperationsChart):
             self.bars[row] = self.bars[row]._replace(effect=place + share)
 
     def _caption(self, _: str, /) -> str:
-        text = "Operations from request to answer. Effects at the marks explain all results."
+        text = "Operations from request to response. The marks are linearization points."
         shown = self._shown
         part = f" Shown: {shown.start + 1:,} to {shown.stop:,} of {len(shown) + self.left_out:,}."
         return text + part * bool(self.left_out)

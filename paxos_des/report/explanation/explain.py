@@ -9,15 +9,21 @@ from paxos_des.checks.suite import CLASSIC
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, mismatch, printable, raise_if_from_outside
+from paxos_des.report.differences import describe_path
 from paxos_des.report.explanation.findings import Findings
-from paxos_des.report.explanation.moments import Moment, moments_of
+from paxos_des.report.explanation.moments import (
+    Moment,
+    aligned_lines,
+    moments_of,
+    without_repeated_effects,
+)
 from paxos_des.report.explanation.opening import NO_STEPS, node_text, step_text
 from paxos_des.report.explanation.tables import tables_of
 from paxos_des.report.explanation.watching import is_stalled, judged_us, story_for_summary
 from paxos_des.report.scenario_text import code_settings, describe_scenario
 from paxos_des.report.steps.waits import describe_waits
 from paxos_des.report.story.story import Story
-from paxos_des.report.value_text import describe_data
+from paxos_des.report.value_text import describe_name
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import MOVED_TIMERS, format_duration
@@ -40,7 +46,8 @@ class Explanation:
     def lines(self) -> list[str]:
         """Return a line for each paragraph, so that a sentence can be searched for."""
         head, foot = ([_cut(one) for one in texts if one] for texts in (self.head, self.foot))
-        parts = head, [line for one in self.moments for line in one.lines()], *self.tables, foot
+        steps = list(aligned_lines(without_repeated_effects(self.moments)))
+        parts = head, steps, *self.tables, foot
         return [printable(line) for part in parts if part for line in ("", *part)][1:]
 
     def __str__(self) -> str:
@@ -52,19 +59,17 @@ class Explanation:
         """
         node = self.story and _first_active_node(self.story)
         if any(one.call for one in self.moments):
-            title = "To see the code and the values of any step, put its number for N"
             how = "explain(step=N)" if command is None else command("--step", "N")
         elif node is not None:
-            title = "To list the steps of a node"
             how = f"explain(node={node!r})" if command is None else command("--node", node)
         else:
             return f"{self}{notes}"
-        return f"{self}{notes}\n{title}:\n{printable(how)}\n"
+        return f"{self}{notes}\ninspect    {printable(how)}\n"
 
     def to_json(self) -> dict[str, list[dict[str, Any]]]:
         steps, faults = [], []
         for one in self.moments:
-            call, said = one.call, {"time_us": one.time_us, "text": ". ".join(one.texts)}
+            call, said = one.call, {"time_us": one.time_us, "text": "; ".join(one.texts)}
             if call is None:
                 faults.append(said)
             else:
@@ -118,28 +123,33 @@ def _explained(run: Run, story: Story | None) -> Explanation:
 
 def _diagnosis(found: Findings) -> Iterator[str]:
     """Yield what the steps have in common: who waits, what is refused, what is executed twice."""
+    for call, path in found.deletions.items():
+        yield (
+            f"That restart only revealed the loss: {call.node} had already dropped "
+            f"{describe_path(path)} in #{call.number}, at {format_duration(call.at_us)}."
+        )
     if found.waits:
         yield describe_waits(found.waits)
     yield from found.obstacles
     if found.twice:
         first, second, others, needs_retries = found.twice
         who = f"it and {pluralize(others, 'other request')} are" if others else "it is"
-        request = describe_data(first.message.command)
+        request = describe_name(first.message.command)
         yield (
             f"{request} reached {first.node} in #{first.number} and {second.node} in "
-            f"#{second.number}. The results are right if {who} executed twice."
+            f"#{second.number}. The results are correct if {who} executed twice."
         )
         if needs_retries:
             yield (
-                "If the protocol need not recognise repeated requests, use --set "
+                "If the protocol need not deduplicate requests, use --set "
                 "client_retries=off. With it, this schedule passes."
             )
             return
     if found.retried:
         first, second = found.retried
         yield (
-            f"The client repeats {describe_data(first.message.command)}, as client_retries allows: "
-            f"{first.node} gets it in #{first.number}, and {second.node} in #{second.number}."
+            f"The client retries {describe_name(first.message.command)}, as client_retries allows: "
+            f"{first.node} receives it in #{first.number}, and {second.node} in #{second.number}."
         )
 
 
@@ -188,4 +198,5 @@ def _foot(run: Run, faults: int, overrides: int) -> Iterator[str]:
     other = "other override" if faults or overrides < len(run.overrides) else "override"
     counts = {"fault": faults, other: overrides - unused, "unused override": unused}
     more = ", ".join(pluralize(count, name) for name, count in counts.items() if count > 0)
-    yield f"Not shown: {more}. " * bool(more) + "`show --all` has the whole schedule and a diagram."
+    if more:
+        yield f"Not shown: {more}. `show --all` prints the whole schedule."

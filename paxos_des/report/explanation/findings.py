@@ -5,6 +5,7 @@ from itertools import islice
 
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import deadline_checks, is_final_check
+from paxos_des.report.differences import value_at
 from paxos_des.report.explanation import proof
 from paxos_des.report.explanation.ranking import ranked_calls
 from paxos_des.report.explanation.repeated_requests import (
@@ -14,10 +15,11 @@ from paxos_des.report.explanation.repeated_requests import (
 )
 from paxos_des.report.explanation.subject import Subject
 from paxos_des.report.explanation.watching import judged_us
-from paxos_des.report.snapshots import ABSENT, stored_name
+from paxos_des.report.snapshots import ABSENT, ValuePath, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, START, HandlerCall
 from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.waits import ProcessWait, waits_at
+from paxos_des.report.story.reader import Step
 from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
 from paxos_des.sim.events import ErrorEvent
@@ -43,7 +45,7 @@ class Findings:
         self.repeated: dict[HandlerCall, int] = {}  # since then
         self.waits: list[ProcessWait] = []  # at the deadline
         self.obstacles: list[str] = []  # sentences of a protocol whose rules are known
-        self.sentences: dict[HandlerCall, list[str]] = {}  # likewise, about single steps
+        self.facts: dict[HandlerCall, list[Step]] = {}  # likewise, about single steps
         self.twice = repeated_request(story, violation) if violation else None
         self.learned_again = learned_again(story.recorder.calls, self.subject)
 
@@ -58,7 +60,10 @@ class Findings:
         ranked = list(islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX))
         delayed = self._of_overrides()
         acting = [call for call in delayed if call.state_updates or call in ranked]
-        certain = [*dict.fromkeys((*acting, *self._of_crashes(restarts)))][:CERTAIN_MAX]
+        self.deletions = dict(self._earlier_deletions())
+        certain = [*dict.fromkeys((*self.deletions, *acting, *self._of_crashes(restarts)))][
+            :CERTAIN_MAX
+        ]
         others = [call for call in dict.fromkeys((*ranked, *delayed)) if call not in certain]
         self.calls = others[: max(RANKED_MIN, STEPS_MAX - len(certain))] + certain
         self.retried: list[HandlerCall] = []
@@ -86,6 +91,20 @@ class Findings:
                     origin = self.story.origins.setter(place, restart.number)
                     if origin and origin.is_exact and origin.call.kind not in (START, RESTART):
                         yield from (origin.call, restart)
+
+    def _earlier_deletions(self) -> Iterator[tuple[HandlerCall, ValuePath]]:
+        """Yield the step that deleted a record which a check only misses at a later restart."""
+        story = self.story
+        for violation in self.broken:
+            if violation.check != "durability" or not violation.evidence:
+                continue
+            restart = story.recorder.owner(max(violation.evidence))
+            path = story.reader.stored_at(story.entries[min(violation.evidence)])
+            if restart is None or restart.kind != RESTART or path is None:
+                continue
+            origin = story.origins.setter(StatePlace(restart.node, path), restart.number)
+            if origin and origin.is_exact and value_at(origin.call.after, path) is ABSENT:
+                yield origin.call, path
 
     def _of_repetition(self, calls: Sequence[HandlerCall]) -> list[HandlerCall]:
         """If a request is executed twice, return where it arrives, and is first learned again."""
@@ -163,8 +182,7 @@ class Findings:
             call = story.recorder.owner(step.entry)
             is_about = step.slot in (None, story.slot, *self.subject.slots)
             if call is not None and step.kind in ("event", "chosen") and is_about:
-                text = "".join(step.text).removeprefix(f"{call.node} ")
-                self.sentences.setdefault(call, []).append(text)
+                self.facts.setdefault(call, []).append(step)
                 if call.at_us <= self.end_us and call.is_watched:
                     yield call
 

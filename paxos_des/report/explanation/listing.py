@@ -80,16 +80,16 @@ class Listing:
             if not function.is_check:
                 yield from self._function(function, 0)
         yield from self._section("Not shown:", self._gaps())
-        further = "It also" if call.code.calls else "It"
-        yield from self._section(f"{further} does this:", self._other_effects())
-        title = f"In all, {call.node} changes:"
+        title = "Other effects:" if call.code.calls else "Effects:"
+        yield from self._section(title, self._other_effects())
+        title = f"Net changes to {call.node}:"
         if call.kind == RESTART:
             title = f"Compared with {call.node} before its crash:"
         yield from self._section(title, self._changes())
         for function in call.code.calls:
             if function.is_check:
                 yield from self._function(function, 0)
-        yield from self._section(f"After the step, {call.node} also has:", self._others())
+        yield from self._section(f"Other state of {call.node} after the step:", self._others())
         yield Row("heading", self._neighbours())
 
     # The text around the code.
@@ -130,9 +130,9 @@ class Listing:
         for name in call.code.without_source:
             yield (f"{name}, whose source is missing, or has changed since it was imported",)
         if call.code.lacks_large_values:
-            yield ("large collections in the last lines: the changes of the whole step have them",)
+            yield ("large collections in the last lines: see the net changes",)
         if not call.code.is_complete:
-            yield ("the further lines of this step, which is very long",)
+            yield ("the remaining lines of this step, which is very long",)
 
     def _other_effects(self) -> Iterator[Note]:
         call = self._call
@@ -142,9 +142,9 @@ class Listing:
         if call.lost_output_us is not None and not call.code.calls:
             yield from self._output(HeldOutput(call, lost_us=call.lost_output_us))
         if call.kept:
-            yield ("keeps the message in its inbox, because no process waits for it",)
+            yield ("queues the message in the inbox: no process is waiting for it",)
         for kept in call.taken:
-            yield ("takes the message of ", kept.number, " from its inbox")
+            yield ("takes the message received in ", kept.number, " from its inbox")
         for remark in self._words.remarks(call):
             yield (remark,)
 
@@ -185,7 +185,7 @@ class Listing:
         following = next((one for one in own if one.number > call.number), None)
         note: Note = (f"This is the first step of {call.node}",)
         if call.previous is not None:
-            note = (f"The step of {call.node} before this one is ", call.previous.number)
+            note = (f"The previous step of {call.node} is ", call.previous.number)
         return (*note, ". Its next is ", following.number, ".") if following else (*note, ".")
 
     # The code.
@@ -199,7 +199,7 @@ class Listing:
         source = _Source(function, call.lines, depth, has_unused=self._detail.has_unused)
         for line in self._folded(call.lines):
             if isinstance(line, int):
-                yield Row("text", (f"… {line:,} more rounds of this loop",), depth=depth)
+                yield Row("text", (f"… {line:,} more iterations",), depth=depth)
                 continue
             yield from source.rows_of(line, list(self._notes(line, is_check=call.is_check)))
             for called in self._some(line.calls, lambda one: _way_of(one.lines)):
@@ -249,7 +249,7 @@ class Listing:
 
     def _notes(self, line: RanLine, *, is_check: bool) -> Iterator[Note]:
         if line.is_resumed:
-            yield ("goes on here",)
+            yield ("resumes here",)
         if line.outcome is not None:
             is_case = isinstance(line.statement.node, ast.match_case)
             yield (("no match", "matches")[line.outcome] if is_case else str(line.outcome).lower(),)
@@ -360,7 +360,7 @@ class Listing:
             note += (" and " if note else "handled in ", receiver.number)
         for loss in self._words.losses(sent, node):
             note += (f"; a copy is {loss}" if note else loss,)
-        return note or ("not handled when the run ends",)
+        return note or ("not handled by the end of the run",)
 
 
 class _Source:
@@ -436,7 +436,7 @@ def _has_return(call: FunctionCall) -> bool:
 
 def _timer_note(timer: TimerSetting) -> Note:
     if timer.fires_in is None:
-        return (f"sets timer {timer.name}; this setting has not fired when the run ends",)
+        return (f"sets timer {timer.name} (not fired by the end of the run)",)
     return f"{timer_words(timer.name)} in ", timer.fires_in
 
 

@@ -1,8 +1,7 @@
 """The steps of a summary, and the faults between them."""
 
-import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from math import inf
 
@@ -10,10 +9,10 @@ from paxos_des.errors import printable
 from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.watching import judged_us
+from paxos_des.report.layout import wrap_line
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.story import Story
-from paxos_des.report.value_text import hanging
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import STEP
 
@@ -21,13 +20,14 @@ COLUMNS = 110
 _FAULTS_MAX, _OVERRIDES_MAX = 12, 12
 """Of more faults, those shortly before a step are shown. Of more other overrides, none is."""
 _REPEATS_MIN = 3
-_WHOLE = re.compile(r"client-\d+ #\d+( [\w:]+){,3}|\(\d+, [\w-]+\)|\d [µm]?s\b")
-"""Requests, ballots and times, within which no line ends."""
 
 
 @dataclass(frozen=True)
 class Moment:
-    """A step, or a fault if it has no `call`. `row` is its place in the diagram."""
+    """A step, or a fault if it has no `call`. `row` is its place in the diagram.
+
+    `texts` holds the cause, followed by the effects.
+    """
 
     time_us: int
     row: int
@@ -35,15 +35,49 @@ class Moment:
     call: HandlerCall | None = None
     line: str | None = None  # that raises the exception
     is_proof: bool = False
-    is_override: bool = False
+    override: int | None = None  # its index in the schedule
 
-    def lines(self) -> list[str]:
-        heading = step_heading(self.time_us, self.call.number if self.call else None)
-        return [heading + self.texts[0], *(" " * len(heading) + text for text in self.texts[1:])]
+    @property
+    def is_override(self) -> bool:
+        return self.override is not None
+
+    @property
+    def label(self) -> str:
+        return "" if self.call is None else f"#{self.call.number}"
+
+    def lines(self, label_width: int = 0, time_width: int = 0) -> list[str]:
+        heading = f"{self.label:<{label_width}}  {format_duration(self.time_us):>{time_width}}  "
+        indent = " " * len(heading)
+        return [heading + self.texts[0], *(f"{indent}  {text}" for text in self.texts[1:])]
 
 
-def step_heading(time_us: int, number: int | None) -> str:
-    return f"{'' if number is None else f'#{number}':>6} {format_duration(time_us):>11}  "
+def aligned_lines(moments: Sequence[Moment]) -> Iterator[str]:
+    """Yield the lines of all moments, with their numbers and times in columns."""
+    label_width = max((len(moment.label) for moment in moments), default=0)
+    time_width = max((len(format_duration(moment.time_us)) for moment in moments), default=0)
+    for moment in moments:
+        yield from moment.lines(label_width, time_width)
+
+
+def without_repeated_effects(moments: Sequence[Moment]) -> list[Moment]:
+    """Abbreviate a step that handles the same broadcast exactly as the step above it does."""
+    result, first = [], None
+    for moment in moments:
+        if first is not None and _has_same_effects(first, moment) and not moment.is_proof:
+            texts = moment.texts[0], f"same effects as {first.label}"
+            result.append(replace(moment, texts=texts))
+        else:
+            result.append(moment)
+            first = moment
+    return result
+
+
+def _has_same_effects(first: Moment, second: Moment) -> bool:
+    if first.call is None or second.call is None or first.call.message_id is None:
+        return False
+    effects = first.texts[1:]
+    is_same_message = first.call.message_id == second.call.message_id
+    return is_same_message and len(effects) > 1 and effects == second.texts[1:]
 
 
 def moments_of(story: Story, found: Findings | None) -> tuple[list[Moment], list[Moment]]:
@@ -104,11 +138,11 @@ def _of_step(story: Story, step: Step) -> Moment:
     if step.override in story.delayed:  # it follows the sending step
         sent, _ = story.delayed[step.override]
         at_us, row = story.entries[sent]["time_us"], min(story.row_of(sent) + 1, step.row)
-    return Moment(at_us, row, (f"{step.kind}: {text}",), is_override=step.override is not None)
+    return Moment(at_us, row, (f"{step.kind}: {text}",), override=step.override)
 
 
 def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:
-    texts = writer.cause(call), writer.effects(call)
+    texts = writer.cause(call), *writer.effects(call)
     return Moment(
         call.at_us,
         found.story.row_of(call.event),
@@ -121,8 +155,5 @@ def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:
 
 def wrapped(text: str, width: int = COLUMNS, most: int = 3) -> list[str]:
     """Return the first lines of a text."""
-    text = printable(text)
-    if 0 < len(text.rstrip()) == len(text) <= width:  # `wrap` is slow, and most texts are short
-        return [text]
-    text = _WHOLE.sub(lambda found: found[0].replace(" ", "\0"), text)
-    return [line.replace("\0", " ") for line in hanging(text, width, most, "", "  ")]
+    lines = wrap_line(printable(text), width)
+    return lines if len(lines) <= most else [*lines[: most - 1], f"{lines[most - 1]} …"]

@@ -4,7 +4,7 @@ from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, describe_input, mismatch, printable
 from paxos_des.names import did_you_mean
 from paxos_des.report.explanation.listing import WHOLE, Detail, Listing, lines_of
-from paxos_des.report.explanation.moments import step_heading
+from paxos_des.report.explanation.moments import Moment, aligned_lines
 from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.step_words import StepWords
 from paxos_des.report.explanation.watching import WATCHED_STEPS, story_for_steps
@@ -16,25 +16,26 @@ NO_STEPS = "the run is too long, is not reproducible, or has unprintable values"
 def step_text(run: Run, number: object, where: str, *, is_whole: bool = False) -> str:
     """Return a step with its code and values. `where` names the argument in an error."""
     if type(number) is not int or number < 1:
-        raise InputError(mismatch(where, "the number of a step, from 1", describe_input(number)))
+        raise InputError(mismatch(where, "a step number, starting at 1", describe_input(number)))
     watched = range(max(0, number - WATCHED_STEPS), number + 1)
     story = _required(story_for_steps(run, watched, detailed={number}), where)
     calls = story.recorder.calls
     if number > len(calls):
-        expected = f"at most {len(calls)}, the number of steps of this run"
+        expected = f"at most {len(calls)}, the number of steps in this run"
         raise InputError(mismatch(where, expected, str(number)))
     listing = Listing(calls[number - 1], StepWords(story), Detail(is_whole, is_whole))
     return "".join(f"{line}\n" for line in lines_of(listing.rows()))
 
 
 def node_text(run: Run, node: object, where: str) -> str:
-    """Return the steps of a node, each in one line."""
+    """Return the steps of a node, with all their effects."""
     name = known_node(run, node, where)
     story = _required(story_for_steps(run, range(WHOLE**2), detailed=()), where)
-    writer, lines = StepWriter(story, None), []
+    writer, moments = StepWriter(story, None), []
     for call in story.origins.of_node[name]:
-        heading = step_heading(call.at_us, call.number)
-        lines.append(f"{heading}{writer.cause(call)}. {writer.effects(call, WHOLE)}".rstrip())
+        texts = writer.cause(call), *writer.effects(call)
+        moments.append(Moment(call.at_us, story.row_of(call.event), texts, call))
+    lines = list(aligned_lines(moments))
     return "".join(f"{printable(line)}\n" for line in lines or [f"{name} has no step in this run."])
 
 

@@ -1,18 +1,17 @@
-"""Says in two lines what happens in a step: its cause, and what the node does."""
+"""Describes a step: one line for its cause, and one line for each effect."""
 
 # ruff: noqa: ANN401 - data of any protocol
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from statistics import median_low
-from typing import Any, NamedTuple
+from typing import Any
 
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.differences import (
-    ABSENT,
     Update,
     describe_path,
     describe_update,
@@ -20,9 +19,10 @@ from paxos_des.report.differences import (
     updates_between,
 )
 from paxos_des.report.explanation.findings import Findings
+from paxos_des.report.explanation.ranking import setters_of
 from paxos_des.report.explanation.step_words import StepWords, name_for
 from paxos_des.report.explanation.subject import RequestId, Subject
-from paxos_des.report.snapshots import opened, stored_name
+from paxos_des.report.snapshots import ValuePath, is_variable, opened, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import truncate
@@ -30,21 +30,16 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent, LearnEvent, RecoveredEvent, RecoveringEvent, SendEvent
 from paxos_des.sim.link_words import join_names
 
-_RECOVERY = {RecoveringEvent: "begins to recover", RecoveredEvent: "has recovered"}
-_TEXT_SIZE, _MESSAGE_SIZE, _VALUE_SIZE = 160, 120, 60
-"""The text of a step gets details while it has room. What it has to say can make it longer."""
-_NAMED_MAX, _SPELLED_MAX = 5, 20
-_VERBS = ("ends ", "learns ", "installs ", "emits ", "stops")
-"""The first words of the sentences of a protocol's reader whose subject is the node."""
+_RECOVERY = {RecoveringEvent: "starts recovery", RecoveredEvent: "completes recovery"}
+_MESSAGE_SIZE, _VALUE_SIZE = 140, 80
+"""Collections are abbreviated in a message or a value that is longer than this."""
+_CHANGES_MAX, _DECREASES_MAX = 6, 20
+"""How many changes get a line each. Decreases are often the bug, so they have a higher limit."""
+_VARIANTS_MAX = 3
+"""If a step sends more different messages of one type, they share a line."""
+_NAMED_MAX = 5
 _SLOW = 2
 """A message is slow if it takes more than so many times the median delay of the run."""
-
-
-class Clause(NamedTuple):
-    """A part of a sentence, with its details and without them."""
-
-    long: str
-    short: str = ""
 
 
 class StepWriter:
@@ -56,40 +51,24 @@ class StepWriter:
         self.words = StepWords(story, self._subject.is_in)
 
     def cause(self, call: HandlerCall) -> str:
-        return ", ".join((self.words.cause(call, _MESSAGE_SIZE), *self._remarks(call)))
+        text, remarks = self.words.cause(call, _MESSAGE_SIZE), "; ".join(self._remarks(call))
+        return f"{text}  ({remarks})" if remarks else text
 
-    def effects(self, call: HandlerCall, size: int = _TEXT_SIZE) -> str:
-        """Return what a step does, as a sentence. It names all changes. The first has its values,
-        and so has each that `_is_decrease`; the others have theirs as far as there is room.
-        """
-        results = list(self._results(call))
-        sends, updates = list(self._sends(call)), self._updates(call)
-        subject = "The restart" if call.kind == RESTART else "It"
-        spelled = [*updates[:1], *filter(self._is_decrease, updates[1:])][:_SPELLED_MAX]
-        sending = [clause.short for clause in sends]
-
-        def text() -> str:
-            clauses = [*self._inbox(call), *results, *map(self._change, spelled), *sending]
-            named = _names_of([update for update in updates if update not in spelled], spelled)
-            sentences = [f"{subject} {_joined(clauses)}."] if clauses else []
-            if named:
-                sentences.append(f"{'It also' if clauses else subject} changes {named}.")
-            return " ".join(sentences)
-
-        for update in updates[:_NAMED_MAX] if size == _TEXT_SIZE else updates:
-            if update not in spelled:
-                spelled.append(update)
-                if len(text()) > size:
-                    spelled.pop()
-        for index, clause in enumerate(sends):
-            sending[index] = clause.long
-            if len(text()) > size:
-                sending[index] = clause.short
-        sentences = [*filter(None, [text()]), *self._own_sentences(call)]
-        if sentences or not call.is_watched or self.words.has_programs:
-            return " ".join(sentences)
-        changed = "only variables of its processes" if call.updates else "no value"
-        return f"{subject} changes {changed}, and sends nothing."
+    def effects(self, call: HandlerCall) -> list[str]:
+        """Return a line for each effect. They are grouped by kind, not in execution order."""
+        lines = [
+            *self._changes(self._updates(call)),
+            *self._decisions(call),
+            *self._sends(call),
+            *self._disk_effects(call),
+            *self._errors(call),
+        ]
+        if lines:
+            return [*self._inbox(call), *self._held_messages(call), *lines]
+        lines = [*self._inbox(call), *self._changes(self._variable_updates(call))]
+        if lines or not call.is_watched or self.words.has_programs:
+            return lines
+        return [f"changes {'only local variables' if call.updates else 'nothing'}, sends nothing"]
 
     def line(self, call: HandlerCall) -> str | None:
         """Return the line that raises the exception of the violation."""
@@ -104,11 +83,16 @@ class StepWriter:
     def _remarks(self, call: HandlerCall) -> Iterator[str]:
         if call.message_id is not None:
             yield from self._remarks_on_message(call)
+        if call.kind == RESTART and call.state_updates:
+            yield "state compared with before the crash"
         found = self._found
         if found and call in found.repeated:
-            yield f"one of {found.repeated[call]:,} times without progress"
+            if found.broken:
+                yield "repeats without progress"  # the check has counted it, over its own period
+            else:
+                yield f"one of {found.repeated[call]:,} times without progress"
         if found and call is found.progress:
-            yield "the last progress"
+            yield "last progress"
 
     def _remarks_on_message(self, call: HandlerCall) -> Iterator[str]:
         origins, message = self._story.origins, call.message
@@ -120,8 +104,8 @@ class StepWriter:
             arrivals = origins.arrivals(message.command.client, message.command.sequence)
         here = next(one for one in arrivals if one.node == call.node)
         if (earlier := arrivals[0] if here is call else here) is not call:
-            who = "it" if earlier.node == call.node else earlier.node
-            yield f"which {who} also got in #{earlier.number}"
+            receiver = "" if earlier.node == call.node else f" by {earlier.node}"
+            yield f"also received{receiver} in #{earlier.number}"
 
     @cached_property
     def _usual_us(self) -> float:
@@ -134,54 +118,73 @@ class StepWriter:
 
     # What a step does.
 
-    def _results(self, call: HandlerCall) -> Iterator[str]:
-        """Yield the clauses that are never left out."""
+    def _errors(self, call: HandlerCall) -> Iterator[str]:
         found = self._found
         for event in call.outputs:
             if type(event) is ErrorEvent and (found is None or event.index in found.evidence):
                 line = self.line(call) if event.check == "no-exceptions" else None
-                yield self.words.error(event) + f"{_raising_code(call)} ({line})" * bool(line)
-            elif type(event) in _RECOVERY:
-                yield _RECOVERY[type(event)]
-        yield from self._decisions(call)
+                where = f"{_raising_code(call)} ({line})" if line else ""
+                yield f"✗ {self.words.error(event)}{where}"
 
     def _inbox(self, call: HandlerCall) -> Iterator[str]:
         if call.kept:
-            yield "keeps it in the inbox, where no process waits for it"
+            yield "queues it in the inbox: no process is waiting for it"
         for kept in call.taken[:1]:
             assert kept.envelope is not None, kept.number
             message = self.words.message(kept.envelope, _VALUE_SIZE)
             more = _in_all(call.taken, "messages")
-            yield f"takes {message} from its inbox, which it got in #{kept.number}{more}"
+            yield f"takes {message} from the inbox, received in #{kept.number}{more}"
+
+    def _held_messages(self, call: HandlerCall) -> Iterator[str]:
+        """Yield the messages that reach this step through the local variables of a process, unless
+        the summary shows them arrive.
+        """
+        if self._found is None:
+            return
+        last_shown = next((step.number for step in call.earlier() if step in self._found.calls), 0)
+        held: dict[HandlerCall, str] = {}
+        for place in call.code.places():
+            if not is_variable(place.path[0]):
+                continue
+            for setter in setters_of(place, call.number, self._story.origins):
+                # A later round may have assigned an equal value, which snapshots cannot detect.
+                is_earlier_round = setter.sent and setter.number < last_shown
+                if setter not in self._found.calls and not is_earlier_round:
+                    held.setdefault(setter, place.path[0])
+        for setter in sorted(held, key=lambda setter: setter.number)[-_NAMED_MAX:]:
+            for receiver in (setter, *setter.taken[-_VARIANTS_MAX:]):
+                if receiver.envelope is not None:
+                    message = self.words.message(receiver.envelope, _MESSAGE_SIZE)
+                    origin = f"#{setter.number} on {message} from {name_for(call, receiver.sender)}"
+                    yield f"reads {held[setter]}, changed in {origin}"
 
     def _decisions(self, call: HandlerCall) -> Iterator[str]:
-        """Yield what a step learns and answers. Of several, it names the most telling one."""
+        """Yield what a step learns and replies. Of several values, the most relevant is shown."""
         found, words = self._found, self.words
         evidence = found.evidence if found else ()
-        sentences = found.sentences.get(call, []) if found else []
-        yield from (text for text in sentences[:_NAMED_MAX] if text.startswith(_VERBS))
-        if call.learned and not any(text.startswith("learns") for text in sentences):
+        yield from (_RECOVERY[type(event)] for event in call.outputs if type(event) in _RECOVERY)
+        facts = found.facts.get(call, [])[:_NAMED_MAX] if found else []
+        for fact in facts:
+            yield from "".join(fact.text).removeprefix(f"{call.node} ").split("\n")
+        described = {fact.entry for fact in facts}
+        if call.learned and described.isdisjoint(event.index for event in call.learned):
             event = self._most_telling(call.learned, evidence)
             more = _in_all(call.learned, "values")
             yield words.learning(event, _VALUE_SIZE) + self._remark_on_learning(event) + more
         if call.replies:
             reply = self._most_telling(call.replies, evidence)
             fate = self._fate(reply, reply.to[0])
-            more = _in_all(call.replies, "answers")
+            more = _in_all(call.replies, "replies")
             yield words.answer(reply, _VALUE_SIZE) + (fate and f" ({fate})") + more
 
-    def _own_sentences(self, call: HandlerCall) -> Iterator[str]:
-        """Yield further facts, also those that only the reader of a protocol knows."""
-        sentences = self._found.sentences.get(call, []) if self._found else []
-        others = [text for text in sentences if not text.startswith(_VERBS)]
-        for text in others[:1]:
-            yield f"{text}." if text[0].isupper() else f"Now {text}."
+    def _disk_effects(self, call: HandlerCall) -> Iterator[str]:
+        """Yield the output that a crash discards, and what a `Program` does to files or threads."""
         if call.lost_output_us is not None and not self.words.has_programs:
             crash = format_duration(call.lost_output_us)
-            yield f"Some output waits for the disk, and is lost in the crash at {crash}."
+            yield f"output waiting for the disk is lost in the crash at {crash}"
         if remarks := self.words.remarks(call):
             more = f", and {len(remarks) - 1:,} more" if remarks[1:] else ""
-            yield f"Also: {truncate(remarks[0])}{more}."
+            yield f"{truncate(remarks[0])}{more}"
 
     def _most_telling(self, events: Sequence[Any], evidence: Collection[int]) -> Any:
         def rank(event: Any) -> tuple[bool, bool, bool]:
@@ -209,67 +212,82 @@ class StepWriter:
         return ""
 
     def _updates(self, call: HandlerCall) -> list[Update]:
-        """Return the changes of the node's attributes and storage: first those of the subject, then
-        numbers that go down, and what later steps of the summary read.
+        """Return the changes to the node's attributes and storage: first numbers that decrease,
+        then values that the violation is about, then what later steps of the summary read.
         """
-        found, read = self._found, []
-        if found and found.is_bookkeeping(call):
+        if self._found and self._found.is_bookkeeping(call):
             return []
-        for later in found.calls if found else ():
-            places = later.code.places(of_checks=True) if later.number >= call.number else []
-            places += later.code.places() if later.number > call.number else []
-            read += [place.path for place in places if place.node == call.node]
+        read = self._read_later(call)
         stored = {stored_name(update.path[0]) for update in call.state_updates}
         updates = [update for update in call.state_updates if update.path[0] not in stored]
 
         def rank(update: Update) -> tuple[bool, ...]:
             is_read = any(overlap(update.path, path) for path in read)
-            return not self._subject.is_about(update), update.direction >= 0, not is_read
+            return update.direction >= 0, not self._subject.is_about(update), not is_read
 
         return sorted(updates, key=rank)
+
+    def _variable_updates(self, call: HandlerCall) -> list[Update]:
+        """Return the changes to local variables that later steps of the summary read."""
+        read = {path[0] for path in self._read_later(call) if is_variable(path[0])}
+        return [update for update in call.lasting_updates if update.path[0] in read]
+
+    def _read_later(self, call: HandlerCall) -> list[ValuePath]:
+        read = []
+        for later in self._found.calls if self._found else ():
+            places = later.code.places(of_checks=True) if later.number >= call.number else []
+            places += later.code.places() if later.number > call.number else []
+            read += [place.path for place in places if place.node == call.node]
+        return read
 
     def _is_decrease(self, update: Update) -> bool:
         """Return whether a number goes down, or a value of the subject is removed."""
         return update.direction < 0 or bool(self._subject.removed(update) & self._subject.tokens)
 
-    def _change(self, update: Update) -> str:
-        name, (old, new) = describe_path(update.path), update.rests
-        if update.old is ABSENT:
-            return f"sets {name} to {self._value(new)}"
-        if update.new is ABSENT:
-            return f"deletes {name} (it was {self._value(old)})"
-        if update.is_growth:
-            added = new if type(new) is list else new - old
-            if len(added) > 1:
-                return f"extends {name} by {self._value(added)}"
-            return f"adds {self._value(next(iter(added)))} to {name}"
-        if type(new) is list and type(old) is list and len(old) < len(update.old):
-            name = f"{name}[{len(update.old) - len(old)}:]"
-        if self._value(old) == self._value(new):  # they differ in a part that is left out
-            return f"changes {name}"
-        return f"changes {name} from {self._value(old)} to {self._value(new)}"
+    def _changes(self, updates: Sequence[Update]) -> Iterator[str]:
+        """Yield a line for each change. If a summary has too many, the attributes take turns, and a
+        last line names the remaining ones.
+        """
+        counts, turns = Counter[str](), []
+        for update in updates:
+            turns.append(counts[update.attribute])
+            counts[update.attribute] += 1
+        chosen = set(sorted(range(len(updates)), key=turns.__getitem__)[:_CHANGES_MAX])
+        has_room = self._found is None or len(updates) <= _CHANGES_MAX + 1
+        shown, omitted = list[Update](), list[Update]()
+        for index, update in enumerate(updates):
+            is_suspect = len(shown) < _DECREASES_MAX and self._is_decrease(update)
+            if has_room or is_suspect or index in chosen:
+                shown.append(update)
+                yield describe_update(update, self._value, is_mentioned=self.words.is_mentioned)
+            else:
+                omitted.append(update)
+        if omitted:
+            yield f"also changes {_names_of(omitted, shown)}"
 
     def _value(self, value: Any) -> str:
         return self.words.value(value, _VALUE_SIZE)
 
-    def _sends(self, call: HandlerCall) -> Iterator[Clause]:
-        """Yield a clause for each type of message. Its fields are given if they are all alike."""
+    def _sends(self, call: HandlerCall) -> Iterator[str]:
         by_type = defaultdict[str, list[SendEvent]](list)
         for sent in call.sent:
             if sent.to and type(sent.message) is not messages.Reply:
                 by_type[self.words.kind(sent)].append(sent)
         for kind, events in by_type.items():
-            texts = {self.words.message(sent, _MESSAGE_SIZE) for sent in events}
-            targets = self._targets(call, events)
-            whole = texts.pop() if len(texts) == 1 else kind
-            yield Clause(f"sends {whole} to {targets}", f"sends {kind} to {targets}")
+            variants = defaultdict[str, list[SendEvent]](list)
+            for sent in events:
+                variants[self.words.message(sent, _MESSAGE_SIZE)].append(sent)
+            groups = variants if len(variants) <= _VARIANTS_MAX else {kind: events}
+            for message, copies in groups.items():
+                yield f"sends {message} to {self._targets(call, copies)}"
 
     def _targets(self, call: HandlerCall, events: list[SendEvent]) -> str:
         story = self._story
         copies = [(sent, node) for sent in events for node in sent.to]
         nodes = list(dict.fromkeys(node for _, node in copies))
-        text = join_names([name_for(call, node) for node in nodes])
-        if set(nodes) == set(story.reader.voters):
+        text = ", ".join(name_for(call, node) for node in nodes)
+        group = story.run.scenario.groups.get(group_of(nodes[0]), ())
+        if nodes[1:] and set(nodes) == set(group) and call.node not in group:
             text = f"all {group_of(nodes[0])}s"
         elif nodes[1:] and {call.node, *nodes} == set(story.overview.nodes):
             text = "all" if call.node in nodes else "all others"
@@ -290,7 +308,7 @@ class StepWriter:
             shown = dict.fromkeys(values[sent.index] for sent, _ in hit)
             meant = sum(values[sent.index] in shown and node in nodes for sent, node in copies)
             if meant == len(hit) and len(shown) <= _NAMED_MAX:
-                return f" (with {name} {' or '.join(shown)}: {fate} to {join_names(nodes)})"
+                return f" (with {name}={' or '.join(shown)}: {fate} to {join_names(nodes)})"
         return f" ({len(hit):,} of them {fate})"
 
     def _fate(self, sent: SendEvent, node: NodeId) -> str:
@@ -315,7 +333,7 @@ def _raising_code(call: HandlerCall) -> str:
 
 
 def _in_all(items: Sequence[object], plural: str) -> str:
-    return f" ({len(items):,} {plural} in all)" if items[1:] else ""
+    return f" ({len(items):,} {plural} in total)" if items[1:] else ""
 
 
 def _names_of(updates: Sequence[Update], spelled: Sequence[Update]) -> str:
@@ -326,7 +344,3 @@ def _names_of(updates: Sequence[Update], spelled: Sequence[Update]) -> str:
     if len(names) > _NAMED_MAX:
         names[_NAMED_MAX - 1 :] = [f"{len(names) - _NAMED_MAX + 1:,} more values"]
     return join_names(names) if names else ""
-
-
-def _joined(clauses: Sequence[str]) -> str:
-    return ", and ".join(filter(None, (", ".join(clauses[:-1]), clauses[-1])))

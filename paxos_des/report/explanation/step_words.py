@@ -2,6 +2,7 @@
 
 # ruff: noqa: ANN401 - data of any protocol
 
+import re
 from collections import defaultdict
 from collections.abc import Callable
 from functools import cached_property
@@ -14,10 +15,15 @@ from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
 from paxos_des.report.story.changes import whole_message
 from paxos_des.report.story.story import Story
-from paxos_des.report.value_text import describe_data, message_type, words_of_violation
+from paxos_des.report.value_text import (
+    describe_data,
+    describe_name,
+    message_type,
+    words_of_violation,
+)
 from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
 
-_CAUSES = {START: "starts", RESTART: "restarts", OTHER: "goes on"}
+_CAUSES = {START: "starts", RESTART: "restarts", OTHER: "resumes"}
 
 
 class StepWords:
@@ -46,6 +52,19 @@ class StepWords:
             self._texts[key] = describe_data(value, size, self._matters, self._named), value
         return self._texts[key][0]
 
+    def is_mentioned(self, name: str, value: Any) -> bool:
+        """Return whether the violation mentions the value of a record's field."""
+        if self._matters is not None and self._matters(value):
+            return True
+        violation, text = self.story.run.first_violation, describe_name(value)
+        if violation is None:
+            return False
+        if violation.line and text in self._named:
+            return True
+        if type(value) is int:  # built-in checks name their numbers, as in "slot 0"
+            text = f"{name} {text}"
+        return re.search(rf"(?<!\w){re.escape(text)}(?!\w)", violation.message) is not None
+
     def message(self, envelope: SendEvent, size: int) -> str:
         if type(envelope.message) is messages.Request:
             return self.value(envelope.message.command, size)
@@ -72,15 +91,13 @@ class StepWords:
         return kinds
 
     def cause(self, call: HandlerCall, size: int) -> str:
-        """Return why a step happens, as a sentence without its full stop."""
+        """Return the node of a step and what it handles: `node-1 ← node-0  Vote(term=1)`."""
         if call.envelope is not None:
-            text = f"{call.node} gets {self.message(call.envelope, size)}"
-            if type(call.message) is messages.Request:
-                return text
-            return f"{text} from {name_for(call, call.sender)}"
+            sender = name_for(call, call.sender)
+            return f"{call.node} ← {sender}  {self.message(call.envelope, size)}"
         if call.kind in _CAUSES:
             return f"{call.node} {_CAUSES[call.kind]}"
-        return f"{call.node}'s {timer_words(call.kind.removeprefix('timer '))}"
+        return f"{call.node} {timer_words(call.kind.removeprefix('timer '))}"
 
     def losses(self, sent: SendEvent, node: NodeId) -> list[str]:
         """Return why a node does not handle a message, for each of its copies that is lost."""
@@ -93,13 +110,13 @@ class StepWords:
     def answer(self, reply: SendEvent, size: int) -> str:
         asked = reply.to[0], reply.message.sequence
         request = describe_data(self._commands.get(asked, asked))
-        return f"answers {request} with {self.value(reply.message.result, size)}"
+        return f"replies to {request} with {self.value(reply.message.result, size)}"
 
     def error(self, event: ErrorEvent) -> str:
         if event.check in self.story.run.scenario.definition.declared.eventually_names:
-            return f"is the last step before the deadline of {event.check}"
+            return f"last step before the deadline of {event.check}"
         if event.check == "no-exceptions":
-            return f'raises "{event.error}"'
+            return f"raises {event.error}"
         return f"violates {event.check}"
 
     def remarks(self, call: HandlerCall) -> list[str]:
@@ -116,7 +133,7 @@ def _inner_kinds(message: Any) -> dict[str, str]:
         if type(record := opened(value)) is ObjectCopy:
             kinds[name] = record.name
         elif tags := [items[key] for key in ("type", "kind") if key in items]:
-            kinds[name] = describe_data(tags[0])
+            kinds[name] = describe_name(tags[0])
     return kinds
 
 

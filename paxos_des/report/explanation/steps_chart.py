@@ -10,7 +10,7 @@ from paxos_des.report.charts.drawing import LETTER, LINE, MARGIN, Drawing
 from paxos_des.report.explanation.moments import Moment, wrapped
 from paxos_des.report.snapshots import opened
 from paxos_des.report.steps.handler_calls import HandlerCall
-from paxos_des.report.value_text import describe_data, truncate
+from paxos_des.report.value_text import describe_data, describe_name, truncate
 from paxos_des.sim.describe import format_duration
 
 _TIME, _DOT, _LETTERS, _TEXT_LINES = 120, 4, 76, 4
@@ -45,8 +45,9 @@ class StepsChart:
             if moment.call is not None:
                 drawing.text(MARGIN, top, f"#{moment.call.number}")
             drawing.text(_TIME - MARGIN, top, format_duration(moment.time_us), "quiet", "end")
-            for place, line in enumerate(lines):
-                drawing.text(self._left, top + place * LINE, *line)
+            for place, (text, colour) in enumerate(lines):
+                indent = (len(text) - len(text.lstrip())) * LETTER
+                drawing.text(self._left + indent, top + place * LINE, text.lstrip(), colour)
             y, colour = top + LINE / 2, lines[0][1]
             if moment.call is None:
                 drawing.box(_TIME, self._left - 2 * MARGIN, y, 1, colour)
@@ -77,9 +78,11 @@ class StepsChart:
 def _text_of(moment: Moment) -> list[tuple[str, str]]:
     """Return the lines beside a step or a fault, each with its colour."""
     colour = "slow" if moment.call is None else "bad" if moment.is_proof else "text"
-    return [
-        (line, colour) for text in moment.texts for line in wrapped(text, _LETTERS, _TEXT_LINES)
-    ]
+    cause, *effects = moment.texts
+    lines = wrapped(cause, _LETTERS, _TEXT_LINES)
+    for effect in effects:
+        lines += wrapped(f"  {effect}", _LETTERS, _TEXT_LINES)
+    return [(line, colour) for line in lines]
 
 
 def _label_of(call: HandlerCall, size: int) -> str:
@@ -87,14 +90,14 @@ def _label_of(call: HandlerCall, size: int) -> str:
     Those that the step reads come first.
     """
     if type(call.message) is messages.Request:
-        return truncate(describe_data(call.message.command), _LABEL_MAX)
+        return truncate(describe_name(call.message.command), _LABEL_MAX)
     read = set[str]()
     for line in call.code.lines():
         for one in line.reads:
             read.update(re.findall(r"\.(\w+)", one.expression.text) if one.place is None else ())
     fields = opened(call.message).fields
     texts = {
-        name: f"{name} {describe_data(one)}" for name, one in fields.items() if one is not None
+        name: f"{name}={describe_data(one)}" for name, one in fields.items() if one is not None
     }
     shown, room = set[str](), size - len(call.kind)
     for name in sorted(texts, key=lambda name: name not in read):

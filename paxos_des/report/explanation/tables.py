@@ -14,6 +14,8 @@ from paxos_des.report.value_text import format_value, truncate
 from paxos_des.sim.describe import format_duration
 
 _LABEL = 11
+_CELL_TEXTS = {"unsynced": "vote sent", "lost": "vote lost"}
+_UNSYNCED_LEGEND = "vote sent: the acceptor sent Accepted, but has no durable Voted record for it"
 
 
 def tables_of(story: Story) -> Iterator[list[str]]:
@@ -43,7 +45,7 @@ def rounds_table(story: Story) -> list[str]:
         return []
     table = story.tables[story.slot]
     cells = {
-        (label, node): format_value(value) if what == "vote" else what
+        (label, node): format_value(value) if what == "vote" else _CELL_TEXTS.get(what, what)
         for row, label, node, what, value in table.cells
         if row <= story.judged_row
     }
@@ -63,4 +65,5 @@ def rounds_table(story: Story) -> list[str]:
         first.ljust(_LABEL) + "".join(truncate(it, width - 1).ljust(width) for it in others) + last
         for first, *others, last in rows
     )
-    return [line.rstrip() for line in lines]
+    legend = [_UNSYNCED_LEGEND] if _CELL_TEXTS["unsynced"] in cells.values() else []
+    return [*(line.rstrip() for line in lines), *legend]

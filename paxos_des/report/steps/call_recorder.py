@@ -30,7 +30,7 @@ from paxos_des.report.steps.node_states import OUTLINE_ITEMS_MAX, Attributes, No
 from paxos_des.report.steps.protocol_code import ProtocolCode
 from paxos_des.report.steps.tracer import CHECKS, CodeTracer, RanLine
 from paxos_des.report.steps.waits import InboxWatcher
-from paxos_des.report.value_text import describe_data
+from paxos_des.report.value_text import describe_name
 from paxos_des.sim import events
 from paxos_des.sim.events import DurableEvent, SendEvent, TraceEvent
 from paxos_des.sim.machine import Machine
@@ -258,7 +258,7 @@ class CallRecorder:
 def timer_name(machine: Machine, timer: Timer) -> str:
     if timer == TIMEOUT and machine.runtime.inbox and machine.runtime.inbox.run:
         return f"run{OF_PROCESS}"
-    return describe_data(machine.runtime.timer_names.get(timer, Description(timer.name)))
+    return describe_name(machine.runtime.timer_names.get(timer, Description(timer.name)))
 
 
 def _add_code(code: StepCode, tracer: CodeTracer) -> None:

@@ -7,7 +7,7 @@ from paxos_des.names import group_of
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.recorder import AttributeChange
 from paxos_des.report.timeline import TimelineEvent
-from paxos_des.report.value_text import describe_data, message_type, shortened
+from paxos_des.report.value_text import describe_data, describe_name, message_type, shortened
 from paxos_des.report.wording import Entry
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.link_words import join_names
@@ -39,7 +39,7 @@ def steps_of_changes(
         if difference is not None:
             if difference.is_restart:
                 how = "Changed since its crash:" if difference.texts else "No attribute is lost."
-                lines = [f"{difference.node} is up again. {how}"]
+                lines = [f"{difference.node} restarts. {how}"]
             lines += first_lines(difference.texts)
         lines += first_lines([_output(one, row) for one in output])
         yield Step(number, "change", tuple(part for line in lines for part in ("\n", line))[1:])
@@ -73,9 +73,9 @@ def _cause(row: TimelineEvent) -> str:
     if row.peer is None:
         return f"{row.node}: {''.join(row.details[0])}"
     sender = "itself" if row.peer == row.node else row.peer
-    age = f", sent {format_duration(row.took_us)} earlier" if row.took_us else ""
+    age = f"  (sent {format_duration(row.took_us)} earlier)" if row.took_us else ""
     message = "a duplicate of " * row.is_duplicate + whole_message(row.message, row)
-    return f"{row.node} gets {message} from {sender}{age}"
+    return f"{row.node} ← {sender}  {message}{age}"
 
 
 def whole_message(message: object, row: TimelineEvent) -> str:
@@ -92,11 +92,11 @@ def _output(entry: Entry, row: TimelineEvent) -> str:
 def _of_client(row: TimelineEvent) -> Iterator[str]:
     for entry in row.entries:
         if entry["event"] in ("invoke", "complete"):
-            request = describe_data(entry["command"])
+            request = describe_name(entry["command"])
             if entry["event"] == "invoke":
                 yield f"{row.node} requests {request}"
             elif entry["outcome"] == "ok":
                 result = describe_data(entry.get("result"))
-                yield f"{row.node} gets the result {result} for {request} from {row.peer}"
+                yield f"{row.node} receives the result {result} for {request} from {row.peer}"
             else:
-                yield f"{row.node} gives up {request}: its outcome is unknown"
+                yield f"{row.node} gives up on {request}: its outcome is unknown"

@@ -10,6 +10,7 @@ import msgspec
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.node.runtime.logs import describe_slot, slot_from_json
+from paxos_des.report.snapshots import ValuePath
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.timeline import FAULTS, TimelineEvent, describe_entry
 from paxos_des.report.value_text import Text, format_value
@@ -74,6 +75,8 @@ class Reader:
         self.elections: defaultdict[str, list[int]] = defaultdict(list)
         # Promises that hold for all slots from some slot on: that slot, the round and the voter.
         self.lasting_promises: list[tuple[int, int, str, NodeId]] = []
+        # Votes that were sent before they were durable: entry index, slot, round, voter and value.
+        self.unsynced_votes: list[tuple[int, Slot, str, NodeId, Any]] = []
         self._entry = -1  # the index of the one that is being read
         self._leaders: dict[NodeId, None] = {}
         self._readers: dict[str, Callable[[int, Entry], object]] = {
@@ -106,6 +109,10 @@ class Reader:
         """Yield sentences on why these steps make no progress."""
         yield from ()
 
+    def stored_at(self, entry: Entry) -> ValuePath | None:  # noqa: ARG002 - for subclasses
+        """Return where a node stores the promise or vote that an entry records."""
+        return None
+
     def values_in(self, entry: Entry) -> Iterator[Any]:
         """Yield the values of an entry that the text of a violation may name."""
         for holder in (entry, entry.get("value"), entry.get("message")):
@@ -122,7 +129,7 @@ class Reader:
         node, leader = entry["node"], entry["primary"]
         if node == leader:
             before = [one for one in self._leaders if one != node]
-            also = f", beside {join_names(before)}" if before else ""
+            also = f", alongside {join_names(before)}" if before else ""
             self._leaders[node] = None
             if entry["time_us"]:  # who leads from the start is no change
                 self._add(row, "leader", f"{node} becomes leader{also}")

@@ -35,7 +35,7 @@ class DiaryStep:
 
 def spelled(value):
     if hasattr(value, "_fields"):
-        fields = (f"{name} {spelled(getattr(value, name))}" for name in value._fields)
+        fields = (f"{name}={spelled(getattr(value, name))}" for name in value._fields)
         return f"{type(value).__name__}({', '.join(fields)})"
     if isinstance(value, dict):
         return "{" + ", ".join(f"{spelled(k)}: {spelled(v)}" for k, v in value.items()) + "}"
@@ -45,7 +45,7 @@ def spelled(value):
         return f"[{', '.join(map(spelled, value))}]"
     if isinstance(value, tuple):
         return f"({', '.join(map(spelled, value))}{',' * (len(value) == 1)})"
-    return str(value)
+    return repr(value)
 
 
 class Diary:

@@ -34,11 +34,11 @@ class Thrower(Node):
 
     def on_timer(self, _):
         self.set_timer("throw", 0.01)
-        self.throw("'s timer throw fires")
+        self.throw(" timer throw fires")
 
     def on_message(self, sender, ball):
         if self.random.random() < 0.7:
-            self.throw(f" gets Ball(serial {ball.serial}) from {sender}")
+            self.throw(f" ← {sender}  {ball!r}")
 
     def throw(self, cause):
         serial = self.random.getrandbits(30)
@@ -69,7 +69,7 @@ def test_causes_changes_and_messages_belong_to_their_call(seed, fsync, links, fa
     compared = 0
     for step in (one for one in told.moments if one.call):
         text = " ".join(step.texts)
-        for old, new in re.findall(r"changes last from (\d+) to ([1-9]\d*)", text):
+        for old, new in re.findall(r"last: (\d+) → ([1-9]\d*)", text):
             at_us, cause, before = DIARY[int(new)]
             assert (step.time_us, text[: len(cause)], int(old)) == (at_us, cause, before)
             assert [one.message.serial for one in step.call.sent] in ([], [int(new)])
@@ -173,7 +173,7 @@ def test_private_attributes_are_in_the_summary_and_variables_in_the_opened_step(
     run = simulate(Scenario(protocol=kind, nodes=1, requests=0, stop_when="horizon"))
     *_, changing, raising = assert_explained(run).moments
 
-    assert ("pages from 1 to 0" in " ".join(changing.texts)) == (kind is HasHelper)
+    assert ("pages: 1 → 0" in " ".join(changing.texts)) == (kind is HasHelper)
     assert "pages: 1 → 0" in run.explain(changing.call.number)
     assert "ball" not in " ".join(changing.texts)
     assert "pages -= " in run.explain(changing.call.number)
@@ -206,8 +206,8 @@ def test_the_calls_of_a_check_are_no_steps():
     (step,) = (one for one in assert_explained(run).moments if one.call)
 
     assert step.time_us == 10_000
-    assert step.texts[0].endswith("the last progress")
-    assert step.texts[1] == "It changes value from None to '1'."
+    assert step.texts[0].endswith("(last progress)")
+    assert step.texts[1] == "value: None → '1'"
 
 
 class LearnsLongValue(Node):
@@ -277,7 +277,7 @@ def test_a_key_error_has_the_step_that_deleted_its_key():
 
     told = assert_explained(simulate(Scenario(protocol=Expires, nodes=1, requests=0)))
 
-    assert "deletes open[7]" in str(told)
+    assert "del open[7]" in str(told)
 
 
 class Late(Node):
@@ -298,7 +298,7 @@ def test_a_slow_message_says_how_long_it_took_among_any_number_of_overrides():
     run = simulate(scenario, schedule=[*delays[:30], Choice(delays[30].key, 627_000)])
     steps = assert_explained(run).to_json()["why"]
 
-    assert [", sent 627 ms earlier" in one["text"] for one in steps] == [False, True]
+    assert ["(sent 627 ms earlier)" in one["text"] for one in steps] == [False, True]
 
 
 def add(state, _):
@@ -330,6 +330,6 @@ class CountsWrongly(CountsAgain):
 def test_a_request_that_is_executed_twice_is_named_only_if_that_explains_the_results(kind):
     text = str(assert_explained(simulate(Scenario(protocol=kind, nodes=1, requests=1))))
 
-    assert re.search(r"gets client-0 #0 add, which it also got in #\d", text)
+    assert re.search(r"<client-0 #0 add>  \(also received in #\d", text)
     assert ("client-0 #0 add reached node-0 in #" in text) == (kind is CountsAgain)
     assert ("client_retries=off" in text) == (kind is CountsAgain)

@@ -78,7 +78,7 @@ def test_a_step_has_its_helpers_their_values_and_who_set_them():
     run = run_of(SendsTwice)
     text = last_step(run)
 
-    assert text.startswith("#4  1 ms  node-1 gets Put(value 1, writer ()) from node-0, sent in #1")
+    assert text.startswith("#4  1 ms  node-1 ← node-0  Put(value=1, writer=()), sent in #1")
     assert "test_opening.py, SendsTwice.is_newer, returns True" in text
     assert "value = 1; self.newest = 2 (last changed in #3)" in notes_of(text, "return value !=")
     assert "newest: 2 → 1" in notes_of(text, "self.newest = message.value")
@@ -113,7 +113,7 @@ def test_a_process_goes_on_where_it_has_waited():
     run = run_of(Rounds)
     text = last_step(run)
 
-    assert "goes on here" in notes_of(text, "await self.receive(Put)")
+    assert "resumes here" in notes_of(text, "await self.receive(Put)")
     assert "value = 1 (last changed in #5)" in notes_of(text, "self.learned(0, value)")
     assert "proposer's ballot = 7 (last changed in #1)" in text
     assert "process proposer wakes up in #5" in run.explain(4)
@@ -230,7 +230,7 @@ def test_a_check_that_fails_has_its_code_and_the_steps_of_its_values(kind, value
 
 def test_the_roles_of_paxos_show_their_code_in_a_run_that_passes():
     run = simulate("duel", seed=0)
-    text = run.explain(number_of(run, "acceptor-0", "gets Prepare"))
+    text = run.explain(number_of(run, "acceptor-0", "  Prepare("))
 
     assert "acceptor.py, Acceptor._on_prepare" in text
     assert "false" in notes_of(text, "if ballot < promised")
@@ -252,7 +252,7 @@ def test_the_summary_of_a_variant_has_the_step_that_breaks_the_rule():
     assert len(failing) == 6
     for run in failing:
         acceptor = re.search(r"acceptor-\d", run.first_violation.message)[0]
-        numbers = re.findall(rf"#(\d+) .*  {acceptor} gets Prepare", run.explain())
+        numbers = re.findall(rf"#(\d+) .*  {acceptor} ← \S+  Prepare", run.explain())
         assert any("del self.votes[message.slot]" in run.explain(int(one)) for one in numbers)
 
 
@@ -356,7 +356,7 @@ def test_looking_calls_no_method_of_the_user():
     text = run.explain(2)
 
     assert in_one_run == CALLS
-    assert "NosyRecord(parts [])" in text
+    assert "NosyRecord(parts=[])" in text
 
 
 class Loops(Node):
@@ -371,7 +371,7 @@ def test_a_long_loop_keeps_the_round_that_goes_another_way():
     text = run_of(Loops, nodes=1).explain(1)
 
     assert "found[0] becomes 57" in text
-    assert re.findall(r"… (\d+) more rounds", text) == ["55", "41"]
+    assert re.findall(r"… (\d+) more iterations", text) == ["55", "41"]
 
 
 class Spins(Node):
@@ -388,7 +388,10 @@ class Recurses(Node):
 
 @pytest.mark.parametrize(
     ("kind", "code", "gap"),
-    [(Spins, "while self.turns", "more rounds"), (Recurses, "on_start()", "the further lines")],
+    [
+        (Spins, "while self.turns", "more iterations"),
+        (Recurses, "on_start()", "the remaining lines"),
+    ],
 )
 def test_a_step_without_end_shows_how_it_begins(kind, code, gap):
     text = run_of(kind, nodes=1, handler_cpu_limit="500ms").explain(1)
@@ -416,8 +419,8 @@ def test_the_work_to_open_a_step_grows_linearly_with_the_run(monkeypatch):
     def work(steps):
         keys.clear()
         text = run_of(Grows, nodes=1, horizon=f"{steps}ms").explain(steps)
-        assert "self.first = kept (last changed in #1)" in text
-        assert f"(kept, True) (last changed before #{steps - 10})" in text
+        assert "self.first = 'kept' (last changed in #1)" in text
+        assert f"('kept', True) (last changed before #{steps - 10})" in text
         return len(keys)
 
     assert work(400) < 2.2 * work(200)
@@ -462,7 +465,9 @@ def test_another_tracer_sees_the_return_of_each_call():
 
 
 def last_command(text):
-    return shlex.split(re.findall(r"(?m)^paxos-des (show .* --(?:step|node) .*)$", text)[-1])
+    return shlex.split(
+        re.findall(r"(?m)^inspect +paxos-des (show .* --(?:step|node) .*)$", text)[-1]
+    )
 
 
 @pytest.mark.parametrize(
@@ -484,7 +489,7 @@ def test_the_command_under_a_summary_opens_what_it_names(words, tmp_path, monkey
     *command, option, name = last_command(summary)
     if option == "--step":
         assert name == "N"
-        name = re.findall(r"(?m)^ +#(\d+) ", summary)[-1]
+        name = re.findall(r"(?m)^#(\d+) ", summary)[-1]
     code, opened, _ = in_process(*command, option, name)
 
     assert code == 0
@@ -492,12 +497,12 @@ def test_the_command_under_a_summary_opens_what_it_names(words, tmp_path, monkey
         cause = re.search(rf"#{name} +(\S+ \S+  \S+ \S+)", summary)[1]
         assert opened.startswith(f"#{name}  {cause}")
     else:
-        assert all(f"  {name}" in line for line in opened.splitlines())
+        assert all(f"  {name}" in line for line in re.findall(r"(?m)^\S.*", opened))
 
 
 def test_each_step_is_listed_under_its_node():
     run = run_of(Rounds)
-    lines = run.explain(node="node-0").splitlines() + run.explain(node="node-1").splitlines()
+    lines = re.findall(r"(?m)^\S.*", run.explain(node="node-0") + run.explain(node="node-1"))
 
     assert sorted(int(line.split()[0][1:]) for line in lines) == list(range(1, 8))
     with pytest.raises(InputError, match="at most 7"):

@@ -53,7 +53,7 @@ def test_each_step_that_stored_what_a_crash_loses_is_shown():
     text = run_of(Forgets, faults=faults, disks="on", fsync="40ms").explain()
 
     # The first write has begun, and survives.
-    assert re.findall(r"sets storage\[vote (\d+)\]", text) == [str(one) for one in range(2, 12)]
+    assert re.findall(r"storage\['vote (\d+)'\] = ", text) == [str(one) for one in range(2, 12)]
     assert "node-0 restarts" in text
 
 
@@ -69,7 +69,7 @@ class Lowers(Node):
 
 
 def test_a_number_that_goes_down_has_its_values():
-    assert "changes term from 5 to 4" in run_of(Lowers).explain()
+    assert "term: 5 → 4" in run_of(Lowers).explain()
 
 
 class Wraps(Node):
@@ -79,12 +79,12 @@ class Wraps(Node):
 
     def on_message(self, sender, message):
         assert type(message.body) is Ask
-        for term in range(2):
+        for term in range(4):
             self.send(sender, Packet(0, Vote(term)))
 
 
 def test_a_wrapper_shows_the_kind_inside_it():
-    assert "Packet(Vote) to node-0 (2 messages)" in run_of(Wraps, nodes=2).explain()
+    assert "Packet(Vote) to node-0 (4 messages)" in run_of(Wraps, nodes=2).explain()
 
 
 class Tagged(NamedTuple):
@@ -101,12 +101,15 @@ class Numbered(NamedTuple):
     value: object
 
 
+TERMS = range(4)
+
+
 @pytest.mark.parametrize(
     ("ask", "answers", "kind"),
     [
-        (Tagged("ask", Vote(0)), [Tagged("vote", Vote(one)) for one in (1, 2)], "Tagged(vote)"),
-        (Boxed({"type": "ask"}), [Boxed({"type": "no", "n": one}) for one in (1, 2)], "Boxed(no)"),
-        (Numbered(Vote(0), Ask(1)), [Numbered(Vote(one), "noop") for one in (1, 2)], "Numbered"),
+        (Tagged("ask", Vote(0)), [Tagged("vote", Vote(one)) for one in TERMS], "Tagged(vote)"),
+        (Boxed({"type": "ask"}), [Boxed({"type": "no", "n": one}) for one in TERMS], "Boxed(no)"),
+        (Numbered(Vote(0), Ask(1)), [Numbered(Vote(one), "noop") for one in TERMS], "Numbered"),
     ],
 )
 def test_a_kind_is_added_only_for_a_field_that_has_several(ask, answers, kind):
@@ -120,7 +123,7 @@ def test_a_kind_is_added_only_for_a_field_that_has_several(ask, answers, kind):
             for answer in answers:
                 self.send(sender, answer)
 
-    assert f"sends {kind} to node-0 (2 messages)" in run_of(Answers, nodes=2).explain()
+    assert f"sends {kind} to node-0 (4 messages)" in run_of(Answers, nodes=2).explain()
 
 
 class TakesLate(Node):
@@ -134,7 +137,7 @@ class TakesLate(Node):
 
 
 def test_a_step_counts_the_messages_that_it_takes_from_its_inbox():
-    assert "which it got in #3 (3 messages in all)" in run_of(TakesLate).explain()
+    assert "received in #3 (3 messages in total)" in run_of(TakesLate).explain()
 
 
 class Counts(Node):
@@ -144,7 +147,7 @@ class Counts(Node):
 
 
 def test_a_step_that_changes_only_variables_says_so():
-    assert "It changes only variables of its processes" in run_of(Counts).explain(node="node-0")
+    assert "changes only local variables" in run_of(Counts).explain(node="node-0")
 
 
 class NeverAnswers(Node):
@@ -156,7 +159,7 @@ def test_a_repeated_request_names_its_earlier_arrival_at_the_same_node():
     run = run_of(NeverAnswers, nodes=2, requests=1, request_timeout="50ms")
 
     for node in ("node-0", "node-1"):
-        assert "which it also got" in run.explain(node=node).splitlines()[-1]
+        assert "also received in" in run.explain(node=node).splitlines()[-2]
 
 
 class Log:
@@ -177,7 +180,7 @@ class SharesStorage(Node):
 def test_storage_that_a_helper_holds_has_one_name():
     run = run_of(SharesStorage)
 
-    assert "sets storage[term] to 1" in run.explain()
+    assert "storage['term'] = 1" in run.explain()
     assert "log" not in run.explain()
     assert "log.storage[" not in run.explain(2)
 
@@ -193,7 +196,7 @@ class SharesStorageWithProcess(Node):
 def test_storage_that_a_process_holds_has_one_name():
     changes = re.findall(r"(\S+) becomes \d", run_of(SharesStorageWithProcess).explain(3))
 
-    assert set(changes) == {"storage[term]", "storage[vote]"}
+    assert set(changes) == {"storage['term']", "storage['vote']"}
 
 
 def test_a_restart_calls_no_value_changed_that_is_as_before():

@@ -36,7 +36,7 @@ def saved(name):
     ("name", "time_us", "node", "shown"),
     [
         ("ForgottenVote", 154_150, "node-1", "voted_for: "),
-        ("OldTermCommitted", 1_289_310, "node-0", "learns client-"),
+        ("OldTermCommitted", 1_289_310, "node-0", "learns <client-"),
         ("StaleTruncation", 627_012, "node-1", "del self.log[start:]"),
         ("LastRequestOnly", 1_234_655, "node-0", "del self.results[client, number]"),
         ("LocalRead", 1_848_517, "node-1", "self.reply(request, self.state)"),
@@ -117,7 +117,7 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     assert shown["text"] in found
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
-    assert last_line == "explain(step=N)"
+    assert last_line == "inspect    explain(step=N)"
     assert page_of(run).count("data-row") == len(shown["why"] + shown["faults"])
     for check, given in ((assert_safe, run), (assert_fixed, file)):
         with pytest.raises(AssertionError) as error:
@@ -132,7 +132,7 @@ def test_a_request_that_is_ignored_has_a_step():
 
     run = simulate(Scenario(protocol=Ignores, requests=1, liveness_deadline="1s", horizon="2s"))
 
-    assert "gets client-0 #0" in assert_explained(run).moments[0].texts[0]
+    assert "← client-0  <client-0 #0" in assert_explained(run).moments[0].texts[0]
 
 
 def test_print_is_one_line_with_the_verdict():
@@ -151,7 +151,7 @@ def test_the_picture_has_the_messages_of_the_steps():
     labels = [one.text for one in ET.fromstring(run.picture()) if one.get("transform")]  # noqa: S314
 
     assert len(labels) == sum(bool(one.call.sender) for one in steps)
-    assert {"Vote(term 1, granted True)", "client-0 #0 add 1"} <= {*labels}
+    assert {"Vote(term=1, granted=True)", "client-0 #0 add 1"} <= {*labels}
     assert "log[1:]" in run.picture()
 
 
@@ -183,5 +183,5 @@ def test_a_livelock_says_whose_accept_is_refused_for_whose_prepare_and_how_often
     nacks = [one for one in run.trace if one.get("message", {}).get("type") == "Nack"]
     count = sum(one["to"] == ["leader-0"] for one in nacks)
 
-    assert f"refuse {count} Accepts of leader-0, because leader-1's Prepare" in text
-    assert re.search(r"gets Accept\(.*\n +It sends Nack", text)
+    assert f"reject {count} Accepts from leader-0, because leader-1's Prepare" in text
+    assert re.search(r"  Accept\(.*\n +sends Nack", text)

@@ -122,9 +122,9 @@ def test_a_state_is_that_of_the_deadline_and_keeps_the_entry_of_the_violation(se
 
     assert run.stats.simulated_us > 2 * run.first_violation.time_us
     state = re.search(rf"At {deadline_ms} ms, node-0: table = (.*?)}}", text)[1]
-    assert f"{key}: {1_000 + deadline_ms // 3}," in state
-    sent = re.findall(r"gets Put.*?}", run.explain(node="node-1"))
-    assert {f"{key}: " in message for message in sent} == {True}
+    assert f"{key!r}: {1_000 + deadline_ms // 3}," in state
+    sent = re.findall(r"← \S+  Put.*?}", run.explain(node="node-1"))
+    assert {f"{key!r}: " in message for message in sent} == {True}
 
 
 @pytest.mark.parametrize(("chosen", "lost"), [(1, "Accept"), (3, "Accept"), (2, "Request")])
@@ -145,28 +145,28 @@ def test_a_stall_has_the_table_of_its_first_open_slot_and_no_count_of_zero(chose
     assert "(0 times" not in text
 
 
-class SendsThree(Busy):
+class SendsFour(Busy):
     def on_timer(self, name):
-        for slot in range(3):
+        for slot in range(4):
             self.send(self.peers, Put(1, slot))
 
 
 def test_a_step_calls_exactly_the_messages_lost_that_do_not_arrive():
     by_slot = 0
     for seed in range(15):
-        run = run_of(SendsThree, seed=seed, nodes=3, drop=0.3)
+        run = run_of(SendsFour, seed=seed, nodes=3, drop=0.3)
         sent = {one["index"]: one for one in run.trace if one["node"] == "node-0"}
         drops = [one for one in run.trace if one["event"] == "drop" and one["message_id"] in sent]
         lost = {(str(sent[one["message_id"]]["message"]["slot"]), one["node"]) for one in drops}
-        said = re.search(r"\(6 messages\)(.*)", run.explain(node="node-0"))[1]
-        slots = re.findall(r" (\d)", said)
+        said = re.search(r"\(8 messages\)(.*)", run.explain(node="node-0"))[1]
+        slots = re.findall(r"[ =](\d)", said)
         by_slot += bool(slots)
 
         if "of them" in said:
             assert f"({len(lost)} of them lost)" in said
         else:
             nodes = re.findall(r"node-\d", said)
-            assert {(slot, node) for slot in slots or "012" for node in nodes} == lost
+            assert {(slot, node) for slot in slots or "0123" for node in nodes} == lost
     assert by_slot > 2
 
 

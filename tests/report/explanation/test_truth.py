@@ -194,12 +194,12 @@ def true_losses(sender, target, kind, sent_us):
     if target == "node-2" and 10_000 - 4_000 <= sent_us < 19_000:
         said.add("not received: the node is down")
     if sent_us >= 30_000 - 4_000:
-        said.add("not handled when the run ends")
+        said.add("not handled by the end of the run")
     return said
 
 
 def assert_true_fates(call, note, steps):
-    sent = re.fullmatch(r"sends (\w+)\(serial (\d+), size \d+\)(.*)", note)
+    sent = re.fullmatch(r"sends (\w+)\(serial=(\d+), size=\d+\)(.*)", note)
     for target, fate in re.findall(r"to (node-\d) \((.*?)\)", sent[3]) if sent else ():
         handled = [
             number

@@ -47,7 +47,7 @@ def test_it_says_who_waits_where_since_when_and_what_is_kept(seed):
     line = Stuck.collect.__code__.co_firstlineno + 2
     assert f"serve waits for Ack at test_waiting.py:{line} (" in text
     assert all(f"on {node} since {since}" in text for node, since in SINCE.items())
-    assert "keeps it in the inbox" in text
+    assert "queues it in the inbox" in text
 
 
 def test_a_node_that_is_down_waits_for_nothing():
@@ -87,15 +87,15 @@ def test_the_variables_of_a_helper_that_returns_are_no_lost_state():
     told = assert_explained(run_of(CountsAnyAnswer, requests=0, stop_when="horizon"))
 
     assert "lead.ask's got" in told.moments[-1].call.before
-    assert "deletes" not in str(told)
+    assert " del " not in str(told)
 
 
 def test_an_answer_from_before_the_question_is_shown_where_it_is_taken():
     run = run_of(CountsAnyAnswer, requests=0, stop_when="horizon")
     told = assert_explained(run)
 
-    assert "takes Ack(id 1) from its inbox, which it got in #" in str(told)
-    assert "{node-2: Ack(id 1), node-0: Ack(id 2)}" in run.explain(told.moments[-1].call.number)
+    assert "takes Ack(id=1) from the inbox, received in #" in str(told)
+    assert "{'node-2': Ack(id=1), 'node-0': Ack(id=2)}" in run.explain(told.moments[-1].call.number)
 
 
 class NeverRecovers(Node):
@@ -122,8 +122,8 @@ def test_a_missing_recovery_has_no_steps_of_other_work():
     text = str(assert_explained(run_of(NeverRecovers, requests=2, faults=faults, disks="on")))
 
     assert "node-2 had not recovered" in text
-    assert "gets Ack(id 900)" in text
-    assert "gets client-0" not in text
+    assert "  Ack(id=900)" in text
+    assert "← client-0" not in text
 
 
 def test_a_step_says_that_its_node_begins_or_ends_a_recovery():
@@ -138,11 +138,11 @@ def test_a_step_says_that_its_node_begins_or_ends_a_recovery():
     told = assert_explained(run_of(RecoversEarly, stop_when="horizon", faults=faults, disks="on"))
     steps = [one for one in told.moments if one.call]
 
-    for words, kind in (("begins to recover", "restart"), ("has recovered", "Ack")):
+    for words, kind in (("starts recovery", "restart"), ("completes recovery", "Ack")):
         assert [one.call.kind for one in steps if words in "".join(one.texts)] == [kind]
 
 
 def test_a_number_for_each_node_is_shown_whole():
     vector = {f"node-{at}": 1001 * (at == 0) for at in range(5)}
 
-    assert describe_data(vector, 32, lambda _: False) == str(vector).replace("'", "")
+    assert describe_data(vector, 32, lambda _: False) == str(vector)

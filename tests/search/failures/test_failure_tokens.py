@@ -52,7 +52,7 @@ def test_replay_shows_where_the_nearest_passing_run_parts() -> None:
     assert code == 1
     assert 'Without "lose the Accepted of slot 0, ballot (1, 1) from acceptor-2' in printed
     assert "Both runs are the same until 8.25 ms." in printed
-    failing, passing = printed.partition("The passing run goes on like this:")[::2]
+    failing, passing = printed.partition("The passing run continues:")[::2]
     assert "(1, 1) slot 0 lost" in failing
     assert "(1, 1) slot 0 lost" not in passing
 
