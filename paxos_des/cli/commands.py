@@ -215,6 +215,17 @@ FUZZ = LazyCommand(
             metavar="K",
             help="Stop after K distinct failures.",
         ),
+        Option(
+            ["-x", "exits_first"],
+            is_flag=True,
+            help="Stop at the first counterexample; short for --max-failures 1.",
+        ),
+        Option(
+            ["--strict"],
+            is_flag=True,
+            help="For CI: also exit with 1 if a schedule is stuck or an advisory run is violated, "
+            "and otherwise with 3 if one of your handlers or declared checks never ran.",
+        ),
         Option(["--no-shrink"], is_flag=True, help="Do not shrink the failures."),
         Option(
             ["--token"],
@@ -224,7 +235,7 @@ FUZZ = LazyCommand(
         ),
         PLUGIN,
     ],
-    example="paxos-des fuzz --protocol volatile-vote --seeds 0:100 --out found",
+    example="paxos-des fuzz --protocol volatile-vote -x --out found",
 )
 
 EXPLORE = LazyCommand(

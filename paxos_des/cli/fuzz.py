@@ -43,7 +43,7 @@ from paxos_des.cluster.faults.lasting_faults import spare_nodes
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.untested import mark_hint, why_skipped
-from paxos_des.errors import InputError, printable
+from paxos_des.errors import InputError, mismatch, printable
 from paxos_des.node.runtime.own_methods import ignores_requests
 from paxos_des.node.runtime.roster import ENDS_RECOVERY
 from paxos_des.report.explanation.explain import Explanation, explanation_of
@@ -66,6 +66,7 @@ from paxos_des.search.fuzzing.next_searches import (
     safety_command,
 )
 from paxos_des.search.fuzzing.report import CONFIDENCE, DEFAULT_SEEDS, Bug, FuzzProgress, FuzzReport
+from paxos_des.search.fuzzing.strict import strict_result
 from paxos_des.search.fuzzing.untried import options_for_deadline
 from paxos_des.search.fuzzing.worker import StuckSchedule
 from paxos_des.support.time_limit import TimeIsUp, closing_time_s, seconds_left, time_limit
@@ -81,10 +82,11 @@ _TAKES_NO_REQUESTS = (
     "--set requests=0."
 )
 _DECLARE_SIZES = (
-    "The exit code ignores this, as the code may be written for three nodes. If it is, write "
-    "cluster_sizes = (3,) in its class. Otherwise, list the sizes that must work, as in (3, 4, 5)."
+    "This affects the exit code only with --strict, because the protocol might support only three "
+    "nodes. If so, declare cluster_sizes = (3,) in its class. Otherwise, list the sizes that must "
+    "work, such as (3, 4, 5)."
 )
-_OVERRIDE = "an override is one delay, loss or fault that is added to the scenario"
+_OVERRIDE = "an override is one injected delay, drop or fault"
 _TO_EXPLAIN = "To shrink and explain the first schedule that was"
 _UNTESTED_MAX = 3
 _ENDS = {
@@ -111,11 +113,16 @@ def fuzz(  # noqa: PLR0913 - one for each option
     no_shrink: bool,
     as_json: bool,
     token: bool = False,
+    exits_first: bool = False,
+    strict: bool = False,
 ) -> int:
+    if exits_first and max_failures not in (None, 1):
+        raise InputError(mismatch("fuzz", "-x or --max-failures", "both"))
     if seeds is None and max_seconds is None:
         seeds = DEFAULT_SEEDS
     seconds = max_seconds or inf
-    ends_at_s = time.monotonic() + seconds + closing_time_s(seconds)
+    deadline_s = time.monotonic() + seconds
+    ends_at_s = deadline_s + closing_time_s(seconds)
     wanted: Scenario | Unnamed = Unnamed.of_options(protocol, settings)
     if scenario is not None:
         wanted = scenario_of(scenario, settings, protocol)
@@ -130,14 +137,17 @@ def fuzz(  # noqa: PLR0913 - one for each option
     warnings.filterwarnings("ignore", NO_CONTACT)  # it has a row
     try:
         with progress("schedules") as line, requested_executor(dask, jobs, line.tell) as executor:
+            if executor is not None:
+                jobs = count_workers(executor, _seconds_until(deadline_s))
+                max_seconds = _seconds_until(deadline_s)
             report = fuzz_scenario(
                 wanted,
                 seeds,
                 strategy=strategy,
                 checks=tuple(checks) or CHECKS,
-                jobs=jobs if executor is None else count_workers(executor),
+                jobs=jobs,
                 executor=executor,
-                max_failures=max_failures,
+                max_failures=1 if exits_first else max_failures,
                 max_seconds=max_seconds,
                 shrink=not no_shrink,
                 folder=out,
@@ -153,13 +163,19 @@ def fuzz(  # noqa: PLR0913 - one for each option
             words = words_of(one.scenario)
             with time_limit(ends_at_s - time.monotonic()):  # a stuck run is repeated
                 if as_json:
-                    print_json(_document(one, out, words))
+                    extra = {"strict": strict_result(one)._asdict()} if strict else {}
+                    print_json(_document(one, out, words) | extra)
                 else:
                     printer.print_new(one)
-                    _write(one, words)
+                    _write(one, words, is_strict=strict)
                     if one.bugs and out is None and not is_unsafe_elsewhere(one):
                         _print_save_command(one, [*words, *["--no-shrink"] * no_shrink])
-    return EXIT_CODES[report.verdict]
+    return EXIT_CODES[strict_result(report).verdict if strict else report.verdict]
+
+
+def _seconds_until(deadline_s: float) -> float | None:
+    """Return what is left of `--max-seconds`, which must be positive; None without a limit."""
+    return None if deadline_s == inf else max(deadline_s - time.monotonic(), sys.float_info.min)
 
 
 def _show_progress(line: Progress, total: int | None, now: FuzzProgress) -> None:
@@ -189,38 +205,42 @@ class _BugPrinter:
     def print_new(self, report: FuzzReport, line: Progress | None = None) -> None:
         with nullcontext() if line is None else line.hidden():
             for bug in report.bugs[len(self._printed) :]:
+                is_headline = self._folder is not None and bool(self._printed)
                 with _printing():
-                    self._print(bug, report)
+                    self._print(bug, report, is_headline=is_headline)
                 page, self._told = _page_of(bug, self._folder, report, self._told), None
                 with _printing():
-                    if page is not None:
-                        print_page(printable(f"page      {page}"))
-                    elif self._folder is not None and seconds_left() <= 0:
+                    if page is not None and not is_headline:
+                        _print_labelled("page", page)
+                    elif page is None and self._folder is not None and seconds_left() <= 0:
                         print_late_page(self._folder / bug.report.file, report.scenario.protocol)
 
-    def _print(self, bug: Bug, report: FuzzReport) -> None:
+    def _print(self, bug: Bug, report: FuzzReport, *, is_headline: bool) -> None:
+        """Print a counterexample; with `is_headline`, only its violation and its file."""
         failure, words = bug.failure, self._words_of(report.scenario)
         file = self._folder / bug.report.file if self._folder else _saved_for_now(failure)
         # Further failures of one check often have the same cause.
         is_known = any(_kind_of(one) == _kind_of(bug) for one in self._printed)
         is_short = (is_known and not bug.proves_unsafe) or report.ended == "interrupted"
-        text = "" if is_short else self._explanation(failure, file)
+        text = "" if is_short or is_headline else self._explanation(failure, file)
         if not self._printed:
             _print_title(report)
         if report.about_safety != self._about_safety:
             self._about_safety = report.about_safety
             _print_safety(report, words)
         self._printed.append(bug)
-        print_page(f"\n{text or printable(str(failure.violation))}\n")
-        rows = [("schedule", _size_of(bug, is_first=len(self._printed) == 1))]
-        print_table([*rows, ("saved", str(file))] if self._folder else rows)
-        if file is not None and not text:
-            print_page(printable(f"steps     {opener(failure, file)()}"))
-        print_page(printable(f"unshrunk  {_command(bug, report, words)}"))
+        print_page(f"\n{text or printable(str(failure.violation))}")
+        if self._folder:
+            _print_labelled("saved", file)
+        if not is_headline:
+            if file is not None and not text:
+                _print_labelled("inspect", opener(failure, file)())
+            _print_labelled("schedule", _size_of(bug, is_first=len(self._printed) == 1))
+            _print_labelled("unshrunk", _command(bug, report, words))
         if self._has_tokens:
             token = token_of(failure, ARGUMENT_MAX)
             said = f"paxos-des replay {token}" if token else "it would be too long: share the file"
-            print_page(f"token     {said}")
+            _print_labelled("token", said)
 
     def _explanation(self, failure: Failure, file: Path | None) -> str:
         """Return the text of `show`; none if the run has no end, is another one in this process, or
@@ -238,6 +258,11 @@ class _BugPrinter:
             told = self._told or explanation_of(run)
             return str(told) if file is None else told.with_next_step(opener(failure, file))
         return ""
+
+
+def _print_labelled(label: str, value: object) -> None:
+    """Print a line that aligns with the `inspect` line at the end of an explanation."""
+    print_page(printable(f"{label:11}{value}"))
 
 
 @contextmanager
@@ -271,7 +296,7 @@ def _page_of(
     return page_beside(bug.failure, folder / bug.report.file, told)
 
 
-def _write(report: FuzzReport, words: Sequence[str]) -> None:
+def _write(report: FuzzReport, words: Sequence[str], *, is_strict: bool) -> None:
     """Print what is known only at the end. The title stands above the bugs, if there are any."""
     if not report.bugs:
         _print_title(report)
@@ -283,12 +308,16 @@ def _write(report: FuzzReport, words: Sequence[str]) -> None:
     print_table([*rows, *(() if report.bugs else _coverage(report)), *_results(report)])
     if report.verdict != "ok":
         _print_advice(report, words)
+    if is_strict and (result := strict_result(report)).reasons:
+        print_text(
+            "", f"With --strict, the verdict is {result.verdict}: {'; '.join(result.reasons)}."
+        )
 
 
 def _print_advice(report: FuzzReport, words: Sequence[str]) -> None:
     """Print what the search has shown apart from its bugs, and what to do about that."""
     scenario = report.scenario
-    if not report.bugs:
+    if report.advisory_violations and not report.bugs:
         for nodes, violation in report.advisory_violations.items():
             print_text("", f"With {nodes} nodes, {violation.check} is violated.")
             print_command("To shrink and explain it", advisory_command(report, nodes, words))
@@ -300,7 +329,8 @@ def _print_advice(report: FuzzReport, words: Sequence[str]) -> None:
     if command := report.stuck_command("--out", new_folder()):
         print_command(f"{_TO_EXPLAIN} stuck", command, apart=True)
         kinds = scenario.definition.kinds
-        may_wait = report.unknown < report.schedules and spare_nodes(scenario)
+        works_at_times = report.unknown < report.schedules and not report.never_responded
+        may_wait = works_at_times and spare_nodes(scenario)
         asked = [kind for group, kind in kinds.items() if group in scenario.groups_asked]
         if scenario.requests and asked and all(map(ignores_requests, asked)):
             print_text("", _TAKES_NO_REQUESTS)
@@ -327,14 +357,13 @@ def _verdicts(report: FuzzReport) -> Iterator[Row]:
     ok = done - report.violated - report.unknown
     early = f" of {asked:,}" if done < asked else ""
     if early and report.ended == "max-failures":
-        early += ", stopped by --max-failures"
+        early += f", stopped after {pluralize(len(report.bugs), 'counterexample')}"
     passed = "safe" if report.stuck else "ok"
     verdicts = f"{ok:,} {passed}, {report.violated:,} violated, {report.unknown:,} unknown"
     yield "schedules", f"{done:,}{early}: {verdicts}"
-    if (safety := report.safety) is not None:
+    if (safety := report.safety) is not None and safety.check is None:  # or it was printed above
         ok = safety.schedules - safety.unknown
-        counts = f"in a second search, {ok:,} ok and {safety.unknown:,} unknown"
-        yield SAFETY, counts if safety.check is None else f"{safety.check} is violated"
+        yield SAFETY, f"in a second search, {ok:,} ok and {safety.unknown:,} unknown"
     if report.ended in _ENDS:
         yield "ended", _ENDS[report.ended].format(gap=report.gap)
     yield from _doubts(report)
@@ -353,7 +382,7 @@ def _verdicts(report: FuzzReport) -> Iterator[Row]:
 def _coverage(report: FuzzReport) -> Iterator[Row]:
     """Yield what the schedules have tested, and what not."""
     yield "cluster", report.cluster
-    if report.behaviours > 1:
+    if 1 < report.behaviours < report.schedules:
         once = f", {report.once:,} of them in only one schedule" if report.once else ""
         yield "behaviours", f"{report.behaviours:,} distinct sequences of protocol events{once}"
     scenario = report.scenario
@@ -386,8 +415,6 @@ def _results(report: FuzzReport) -> Iterator[Row]:
     earlier = "1 schedule was" if report.before == 1 else f"{report.before:,} schedules were"
     before = f"; {earlier} done before" if report.before else ""
     yield "took", f"{WAITED.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
-    if report.outcome == report.verdict:  # else "none" would contradict the title
-        yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
     for bug in report.bugs:
         times = pluralize(bug.count, "time")
         yield "found", f"{times}, first with seed {bug.report.seed}: {bug.failure.check}"
@@ -501,6 +528,7 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "violated": report.violated,
         "unknown": report.unknown,
         "stuck": report.stuck,
+        "checked_for_liveness": report.checked_for_liveness,
         "first_stuck": _deadline_document(report.first_stuck, report.stuck_command()),
         "late": report.late,
         "first_late": _deadline_document(report.first_late, report.late_command()),

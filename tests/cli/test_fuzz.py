@@ -88,8 +88,8 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
     )  # fmt: skip
 
     assert code == 1
-    assert "1 distinct" in printed
     (again,) = re.findall(r"^inspect +(paxos-des show .*) --step N$", printed, re.MULTILINE)
+    assert printed.count("\nfound ") == 1
     program, *arguments = shlex.split(again)  # as a shell would
     assert program == "paxos-des"
     assert in_process(*arguments)[::2] == (0, "")
@@ -129,8 +129,8 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
     code, printed, complaint = in_process(*arguments)
 
     assert code == 130
-    assert "1 distinct" in printed
-    (command,) = re.findall(r"^steps +paxos-des (.*)$", printed, re.MULTILINE)
+    assert printed.count("\nfound ") == 1
+    (command,) = re.findall(r"^inspect +paxos-des (.*)$", printed, re.MULTILINE)
     assert in_process(*shlex.split(command))[1].startswith("agreement is violated")
     found, smaller, end = complaint.splitlines()
     assert found.startswith("seed 0: agreement is violated (")
@@ -168,6 +168,7 @@ def test_bad_input_is_refused_in_one_line(tmp_path: Path) -> None:
             (*RIGHT, "--seeds", "9:9"),
         ),
         ("--seeds: expected A:B", (*RIGHT, "--seeds", f"0:{2**64}")),
+        ("expected -x or --max-failures", (*nine, "-x", "--max-failures", "2")),
         ("--jobs: expected an integer from 1, got '0'", (*nine, "--jobs", "0")),
         (
             "unknown strategy 'whether'",
@@ -220,6 +221,25 @@ class NeverAnswers(Node):
 
     def on_message(self, sender, message):
         pass
+
+
+class TwoBugs(Node):
+    def on_start(self):
+        assert self.random.random() < 0.5, "first"
+        assert self.random.random() < 0.5, "second"
+
+
+@pytest.mark.usefixtures("no_fresh_process")
+@pytest.mark.parametrize(("options", "bugs"), [([], 2), (["-x"], 1)])
+def test_only_the_first_saved_counterexample_is_printed_in_full(options, bugs, tmp_path):
+    search = "fuzz", "--protocol", f"{__name__}:TwoBugs", "--seeds", "8", "--jobs", "1"
+
+    printed = in_process(*search, *options, "--no-shrink", "--out", str(tmp_path))[1]
+
+    saved = re.findall(r"(?m)^saved +(.*)", printed)
+    assert len(saved) == len(list(tmp_path.glob("*.html"))) == bugs
+    assert printed.count("--step N") == 1
+    assert all(Failure.load(file).message in printed for file in saved)
 
 
 class Misspelt(Leader):

@@ -95,7 +95,7 @@ def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
 
     assert in_process("run", *DUEL, "--seed", "5")[0] == 0
     assert "first with seed 5: agreement" in printed
-    assert "\nunshrunk  paxos-des run " in printed
+    assert "\nunshrunk   paxos-des run " in printed
     assert (told + printed).count("--seed 5") == 1
     assert_repeats(command_after("unshrunk", printed), first_found())
 

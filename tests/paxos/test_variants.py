@@ -176,10 +176,10 @@ def test_a_run_that_breaks_a_law_is_the_whole_answer(checks):
     file = document["failures"][0]["file"]
     failure = Failure.load(file)
     law = simulate(failure.scenario, schedule=failure.schedule, checks=SAFETY).first_violation.check
-    rule = "" if checks else f", and not only the rule {failure.check}"
+    rule = "" if checks else f" as well as the classic Paxos rule '{failure.check}'"
 
     assert printed.splitlines()[2:5] == [
-        f"The change is unsafe: the run below breaks the law {law}{rule}.",
+        f"The change is unsafe: the run below violates the safety invariant '{law}'{rule}.",
         "",
         str(failure.violation),
     ]
@@ -231,7 +231,9 @@ def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
 
     assert code == 1
     (failure,) = again["failures"]
-    assert verdict == f"The change is unsafe: it breaks the law {failure['check']}."
+    assert (
+        verdict == f"The change is unsafe: it violates the safety invariant {failure['check']!r}."
+    )
     assert (failure["what"] in printed, printed.count("--check safety")) == (False, 1)
     assert failure["file"].startswith("found-2")
     assert "found/proposals-" in printed.replace("\\", "/")

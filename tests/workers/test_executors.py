@@ -71,3 +71,13 @@ def test_a_lost_scheduler_is_named(empty_cluster, command, monkeypatch):
     monkeypatch.setattr("paxos_des.cli.console.Progress.tell", lambda *_: empty_cluster.close())
 
     assert_refuses(f"scheduler at {address}", in_process(*command.split(), "--dask", address))
+
+
+@pytest.mark.extras
+def test_max_seconds_ends_the_wait_for_workers(empty_cluster):
+    address = empty_cluster.scheduler_address
+
+    code, _, complaint = in_process("fuzz", "duel", "--max-seconds", "0.1", "--dask", address)
+
+    assert code == 3
+    assert "no worker joined" in complaint

@@ -65,6 +65,9 @@ def _count_further_findings(report: FuzzReport, chunk: Chunk, stop: int) -> None
 def _add_flags(report: FuzzReport, flags: dict[str, Counter[str]]) -> None:
     report.unanswered = flags["unanswered"].total()
     report.skipped, report.reached = flags["skipped"], flags["reached"]
+    progress = flags["progress"]
+    report.checked_for_liveness = progress["checked"]
+    report.never_responded = bool(progress["requests"] and not progress["responses"])
     report.situations = flags["situations"]
     for name, schedules in (+flags["sizes"]).items():
         group, size_of_group = name.split()

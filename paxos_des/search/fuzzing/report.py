@@ -42,7 +42,6 @@ from paxos_des.search.fuzzing.worker import SafetySearch, ShrinkReport, StuckSch
 DEFAULT_SEEDS = range(1_000)
 """Of a search without limits. With `safety`, some built-in bugs need half as many."""
 CONFIDENCE = 0.95
-_SHOWN_RUN = "the run below"
 UNSEEN_MAX = 0.1
 """If a new behaviour is more likely than this, more seeds are worth their time."""
 
@@ -143,6 +142,8 @@ class FuzzReport:
     reasons: dict[tuple[str, str], Undecided] = field(default_factory=dict)
     """By check and cause: the number of such `schedules`, the first `seed`, and its `reason`."""
     unanswered: int = 0  # number of schedules with an unanswered request, and no violation
+    never_responded: bool = False  # whether clients sent requests, but no node ever responded
+    checked_for_liveness: int = 0  # number of schedules that were checked against a deadline
     named_checks: tuple[str, ...] = ()  # empty if the checks are the default ones
     skipped: Counter[str] = field(default_factory=Counter)
     """The number of schedules in which each check was "not checked"."""
@@ -189,7 +190,7 @@ class FuzzReport:
         head = f"{self.outcome}: {pluralize(self.schedules, 'schedule')} of {searched}"
         lines = [
             f"{head}, {counts}",
-            self.about_safety and self.about_safety.replace(_SHOWN_RUN, "it"),
+            self._about_safety(shown_run="it"),
             self.safety.message if self.safety else None,
             *map(self._about_size, self.advisory_runs),
             *map(str, self.bugs),
@@ -217,7 +218,7 @@ class FuzzReport:
         """The verdict, plus any other findings unless it is "violated"."""
         found = []
         if self.stuck:
-            found.append(f"stuck in {self.stuck:,} of {pluralize(self.schedules, 'schedule')}")
+            found.append(self._about_stuck)
         if sizes := sorted(self.advisory_violations, reverse=True):
             found.append("violated " + " and ".join(f"with {nodes} nodes" for nodes in sizes))
         if not found or self.verdict == "violated":
@@ -227,6 +228,14 @@ class FuzzReport:
             start += f" with {DEFAULT_NODES} nodes"
         start = f"{start}, but" if self.verdict == "ok" else "unknown, and"
         return f"{start} {', and '.join(found)}"
+
+    @property
+    def _about_stuck(self) -> str:
+        schedules = pluralize(self.schedules, "schedule")
+        if self.never_responded:
+            return f"stuck: no request got a response in {schedules}"
+        checked = f"{self.checked_for_liveness:,} checked for liveness"
+        return f"stuck in {self.stuck:,} of {schedules} ({checked})"
 
     @property
     def about_five_nodes(self) -> str | None:
@@ -257,13 +266,16 @@ class FuzzReport:
         """Whether a variant of Paxos is unsafe, or only departs from a classic rule, in words. None
         if the search has shown neither.
         """
+        return self._about_safety(shown_run="the run below")
+
+    def _about_safety(self, shown_run: str) -> str | None:
         safety = self.safety
         if check := self._failed_safety_check if safety is None else safety.check:
             proof = next((bug.failure.check for bug in self.bugs if bug.proves_unsafe), None)
-            subject = _SHOWN_RUN if safety is None or proof else "it"
-            breaks = "breaks the law" if check in self.scenario.definition.laws else "violates"
-            besides = f", and not only the rule {proof}" if proof in CLASSIC else ""
-            return f"The change is unsafe: {subject} {breaks} {check}{besides}."
+            subject = shown_run if safety is None or proof else "it"
+            kind = "the safety invariant " if check in self.scenario.definition.laws else ""
+            besides = f" as well as the classic Paxos rule '{proof}'" if proof in CLASSIC else ""
+            return f"The change is unsafe: {subject} violates {kind}'{check}'{besides}."
         return None if safety is None else self._about_departure(safety)
 
     @property

@@ -14,13 +14,14 @@ import msgspec
 
 from paxos_des.checks.check import Verdict
 from paxos_des.cluster.attempt import Attempt
-from paxos_des.cluster.check_selection import with_something_chosen
+from paxos_des.cluster.check_selection import deadline_checks, with_something_chosen
 from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.overrides import read_schedule
 from paxos_des.errors import NotSimulatedError
+from paxos_des.node.runtime.messages import Reply, Request
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of
@@ -372,6 +373,7 @@ class Worker:
         """Return what a report counts once for each run, by subject."""
         return {
             "unanswered": ["requests"] if attempt.unanswered and not attempt.violation else [],
+            "progress": _progress_flags(attempt),
             "skipped": self._skipped(attempt),
             "reached": attempt.reached,
             "sizes": [f"{group} {len(names)}" for group, names in attempt.scenario.groups.items()],
@@ -465,6 +467,18 @@ class Worker:
 
     def _request(self, seed: int) -> RunRequest:
         return RunRequest.of(self._config.scenario, seed=seed, checks=self._config.checks)
+
+
+def _progress_flags(attempt: Attempt) -> Iterator[str]:
+    """Yield whether a run was checked for liveness, and whether it had requests and responses."""
+    if attempt.scenario.liveness_deadline_us is not None:
+        verdicts = map(attempt.verdicts.get, deadline_checks(attempt.scenario))
+        if any(verdict in ("ok", "violated") for verdict in verdicts):
+            yield "checked"
+    if Request in attempt.sent:
+        yield "requests"
+    if Reply in attempt.sent:
+        yield "responses"
 
 
 def _add_flags(

@@ -290,7 +290,8 @@ def test_the_report_says_what_was_down_and_its_command_explains_it():
 
     assert code == 0
     assert printed.partition("\n")[0].endswith(
-        f"safe, but stuck in {document['stuck']} of 12 schedules"
+        f"safe, but stuck in {document['stuck']} of 12 schedules "
+        f"({document['checked_for_liveness']} checked for liveness)"
     )
     assert "nodes_needed" in printed
     assert "unanswered" not in printed

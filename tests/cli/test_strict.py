@@ -1,0 +1,98 @@
+"""`fuzz --strict` fails a build on findings that the default exit code ignores."""
+
+import json
+
+import pytest
+from shell import in_process
+
+from paxos_des import Node
+from paxos_des.paxos import Leader
+
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
+
+class Echo(Node):
+    def on_request(self, request):
+        self.reply(request)
+
+    def unused_helper(self):
+        return self.name
+
+
+class OnlyThree(Echo):
+    def on_start(self):
+        assert len(self.nodes) == 3
+
+
+class DeadHandler(Echo):
+    def on_timer(self, timer):
+        pass
+
+
+class RespondsOnce(DeadHandler):
+    def on_request(self, request):
+        if request.number == 0:
+            self.reply(request)
+
+
+class NeverResponds(Node):
+    def on_request(self, _):
+        self.learned(0, "value")
+
+
+def settles(nodes):
+    assert nodes
+
+
+class Settles(Echo):
+    eventually = (settles,)
+
+
+class Misspelt(Leader):
+    def on_learned(self, learned):
+        raise AssertionError(learned)
+
+
+def search(protocol, *options):
+    return in_process(
+        "fuzz", "--protocol", f"{__name__}:{protocol.__name__}", "--seeds", "10", "--jobs", "1",
+        "--set", "requests=2", "--set", "clients=1", *options,
+    )  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("protocol", "options", "expected", "reason"),
+    [
+        (Echo, [], 0, ""),
+        (Settles, [], 0, ""),
+        (Settles, ["own", "--check", "something-chosen"], 0, ""),
+        (OnlyThree, [], 1, "with 5 nodes"),
+        (RespondsOnce, [], 1, "stuck"),
+        (DeadHandler, [], 3, "DeadHandler.on_timer"),
+        (Settles, ["own"], 3, "settles"),
+        (Misspelt, ["duel"], 3, "Misspelt.on_learned"),
+    ],
+)
+def test_only_strict_mode_fails_on_advisory_findings(protocol, options, expected, reason):
+    code, printed, _ = search(protocol, *options, "--strict")
+
+    assert code == expected
+    assert reason in printed.splitlines()[-1]
+    assert ("cluster_sizes" in printed) == (protocol is OnlyThree)
+    assert search(protocol, *options)[0] == 0
+
+
+def test_json_contains_both_verdicts():
+    code, printed, _ = search(DeadHandler, "--strict", "--json", "--seeds", "1")
+
+    document = json.loads(printed)
+    assert (code, document["verdict"], document["strict"]["verdict"]) == (3, "ok", "unknown")
+
+
+def test_a_protocol_that_always_stalls_is_not_described_as_rarely_stuck():
+    document = json.loads(search(RespondsOnce, "--json")[1])
+    printed = search(NeverResponds)[1]
+
+    assert 0 < document["stuck"] == document["checked_for_liveness"] < document["schedules"]
+    assert printed.splitlines()[0].endswith("no request got a response in 10 schedules")
+    assert "nodes_needed" not in printed
