@@ -185,9 +185,9 @@ def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
     """Yield the events of a trace in order, with a `deliver` event for each message that is
     handled.
 
-    The events `deliver` and `drop` have three more fields here: `peer`, the sender; `message`; and
-    `sent_us`. On a link with a bandwidth, they also have `size` and `wire_us`; of a copy,
-    `is_duplicate`; and of a message that a filter has lost, `is_filtered`.
+    `deliver` and `drop` events gain the fields `peer` (the sender), `message` and `sent_us`.
+    Bandwidth-limited links add `size` and `wire_us`, duplicates add `is_duplicate`, and filtered
+    messages add `is_filtered`.
     """
     entries = entries if isinstance(entries, RunTrace) else list(entries)  # they are read twice
     exceptions = {(one["message_id"], one["node"]) for one in entries if "message_id" in one}

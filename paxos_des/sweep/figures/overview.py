@@ -96,8 +96,8 @@ def plot_service(
         By default, the varied keys. The last one is the horizontal axis, and the others name the
         lines.
     details
-        Whether to draw the figure of `--plot`: wide, with a title, and with further panels. Without
-        them, it fits a column of a paper.
+        Whether to draw the wide `--plot` figure, with a title and extra panels. Otherwise, the
+        figure fits one column of a paper.
     """
     varied = [varied] if isinstance(varied, str) else varied
     check_columns(table, *(varied or ()))
