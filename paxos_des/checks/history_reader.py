@@ -37,6 +37,7 @@ from paxos_des.checks.histories.semantics import (
     is_aborted,
     is_reconfiguration,
 )
+from paxos_des.checks.histories.timestamps import adopt_timestamps, contradicting_field
 from paxos_des.checks.linearizability.checker import (
     STEPS_MAX,
     HistoryFinding,
@@ -69,6 +70,7 @@ class ClientHistory:
     """The field by which the events were sorted, if the file has them in another order."""
     reconfigurations: int
     timed_out: str = field(default="pending", kw_only=True)
+    _contradicting_field: str | None = field(default=None, init=False)
     failed_calls: list[HistoryCall] = field(default_factory=list, kw_only=True)
     failed: int = 0
     operations: list[ClientOperation] = field(default_factory=list)
@@ -120,6 +122,12 @@ class ClientHistory:
         """Return the result of `check`, with an order or with the wrong operation."""
         if all(one.completed is None for one in self.operations):
             return _unknown("no operation succeeded")
+        if self._contradicting_field is not None:
+            return _unknown(
+                f"the field {describe_input(self._contradicting_field)} looks like a timestamp and "
+                "contradicts the order of the events; rename it to 'time' to sort by it, or "
+                "remove it to keep that order"
+            )
         found = self._search(self.operations)
         if found.result.verdict != "violated" or self.sorted_by != "time":
             return found
@@ -257,6 +265,7 @@ def _history_of(
 ) -> ClientHistory:
     events, unused = read_events(text)
     initial = to_data(initial, convert_values(events))
+    adopt_timestamps(events, unused)
     sorted_by = sort_events(events)
     pairs = pair_events(events)
     is_keyed = model == "kv" or (model != "register" and has_keys(pairs))
@@ -272,6 +281,7 @@ def _history_of(
     history = ClientHistory(
         name, semantics, sorted(unused), sorted_by, len(pairs) - len(calls), timed_out=timed_out
     )
+    history._contradicting_field = contradicting_field(events, unused)
     for call in calls:
         history.add(call)
     return history

@@ -50,6 +50,10 @@ class HistoryEvent(msgspec.Struct, gc=False):
     index: int | None = None
 
 
+UnusedValues = list[tuple[HistoryEvent, Any]]
+"""The values of a field that the formats do not define, each with its event."""
+
+
 def refuse_line(line: int, expected: str, got: object) -> NoReturn:
     raise InputError(mismatch(f"line {line}", expected, describe_input(got))) from None
 
@@ -57,12 +61,12 @@ def refuse_line(line: int, expected: str, got: object) -> NoReturn:
 _MAPS = re.compile(rf'{SPACE}(?:[\[(]{SPACE})?(?:[\])]|(?:#[\w./-]+\s*)?\{{\s*(?P<json>")?)')
 
 
-def read_events(text: str) -> tuple[list[HistoryEvent], set[str]]:
-    """Return the events of clients, and the names of the fields that have no meaning here."""
+def read_events(text: str) -> tuple[list[HistoryEvent], dict[str, UnusedValues]]:
+    """Return the events of clients, and the fields that have no meaning here."""
     start = _MAPS.match(text)
     if start is None:
-        return _of_log(text), set()
-    unused: set[str] = set()
+        return _of_log(text), {}
+    unused: dict[str, UnusedValues] = {}
     decoder = json.JSONDecoder(object_pairs_hook=without_repeated_keys)
     form = ("JSON", decoder.raw_decode) if start["json"] else ("EDN", _parse_map)
     events = (_of_map(item, line, unused) for line, item in _items(text, *form))
@@ -104,7 +108,7 @@ def _parse_map(text: str, start: int) -> tuple[Any, int]:
     return item, end
 
 
-def _of_map(item: Any, line: int, unused: set[str]) -> HistoryEvent | None:
+def _of_map(item: Any, line: int, unused: dict[str, UnusedValues]) -> HistoryEvent | None:
     if not isinstance(item, dict) or item.keys().isdisjoint(("process", "client")):
         refuse_line(line, f"a map {_LAYOUT}", item)
     client = _name(item.get("process", item.get("client")), "a process or a client", line)
@@ -119,7 +123,6 @@ def _of_map(item: Any, line: int, unused: set[str]) -> HistoryEvent | None:
         if name.strip().lower() in _MEANINGFUL:
             known = "operation and result" if is_own else "key and value"
             refuse_line(line, f"keys, arguments and results in the fields {known}", name)
-    unused |= others
     if is_own:
         operation = item["operation"]
         event = HistoryEvent(line, client, kind, "", item.get("result", ABSENT))
@@ -136,7 +139,9 @@ def _of_map(item: Any, line: int, unused: set[str]) -> HistoryEvent | None:
         event = HistoryEvent(line, client, kind, function, item.get("value"), key)
     event.sequence = _integer(item.get("sequence"), line) if is_own else None
     event.index = _integer(item.get("index"), line)
-    event.time = _time(next((item[name] for name in _TIME_FIELDS if name in item), None), line)
+    event.time = parse_time(next((item[name] for name in _TIME_FIELDS if name in item), None), line)
+    for name in sorted(others):
+        unused.setdefault(name, []).append((event, item[name]))
     return event
 
 
@@ -158,7 +163,7 @@ def _integer(found: object, line: int) -> int | None:
     return refuse_line(line, "an integer as index or sequence", found)
 
 
-def _time(found: object, line: int) -> float | None:
+def parse_time(found: object, line: int) -> float | None:
     if found is None or type(found) is int:
         return None if found == -1 else found  # Jepsen writes -1 for no time
     if isinstance(found, str | float):
