@@ -8,6 +8,7 @@ import pytest
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.measured.matrix_file import read_round_trips
 from paxos_des.sim.delays import Constant, Delay
 
 MINE = """# two cities of mine, and one that is not used
@@ -274,3 +275,13 @@ def test_a_list_of_pairs_gives_its_times_in_their_unit(text, tmp_path):
     scenario = Scenario(latency_matrix=file, regions={"*": "A", "acceptor-0": "B"})
 
     assert delay(scenario, "leader-0", "acceptor-0") == Constant(2_000)
+
+
+@pytest.mark.parametrize("ends", ["sourceid,targetid", "dstNode,srcNode", "site_a,site_b", "i,j"])
+def test_pairs_of_numbered_sites_are_read_under_common_headings(ends, tmp_path):
+    file = tmp_path / "pairs.csv"
+    file.write_text(f"{ends},rtt_ms\n0,1,40\n1,0,42\n0,2,90\n")
+
+    _, times_us, _ = read_round_trips(file, "file")
+
+    assert times_us["0", "1"] == (42_000 if ends.startswith("dst") else 40_000)

@@ -206,3 +206,20 @@ def test_files_of_pandas_and_of_people(samples, text, keys, delay):
 def test_a_doubtful_reading_names_its_key(samples, text, key):
     with pytest.warns(UserWarning, match=key):
         Scenario(delay=samples(text))
+
+
+@pytest.mark.parametrize(
+    ("labels", "is_summary"),
+    [
+        ("Operations AverageLatency(us) 99thPercentileLatency(us) Return=OK", True),
+        ("ops errors lat_min lat_max " * 2, True),
+        ("min max admin minute " * 2, False),
+    ],
+)
+def test_a_benchmark_summary_is_not_silently_read_as_samples(labels, is_summary, tmp_path, recwarn):
+    file = tmp_path / "summary.txt"
+    file.write_text("".join(f"[READ], {label}, {len(label)}00\n" for label in labels.split()))
+
+    Scenario(delay={"kind": "samples", "file": str(file), "column": 3, "unit": "us"})
+
+    assert len(recwarn) == is_summary

@@ -26,14 +26,16 @@ from paxos_des.scenario.measured.cells import (
     time_column,
 )
 from paxos_des.scenario.measured.matrix_json import json_cells
+from paxos_des.scenario.measured.sample_columns import says_time
 from paxos_des.support.text import numbered_lines, warn_about_input
 
 CITIES_MAX = 300
 BYTES_MAX = 2**23
 _ROWS_MAX = 100_000
 _TITLES_MAX = 50
-_FROM = re.compile(r"(from|source|src|origin|sender)(?![a-z])")
-_TO = re.compile(r"(to|target|destination|dest|dst|receiver)(?![a-z])")
+_SUFFIX = r"(city|dc|host|node|region|server|site|zone)?(id|idx|index|name|num|number)?(?![a-z])"
+_FROM = re.compile(rf"(from|source|src|origin|sender){_SUFFIX}")
+_TO = re.compile(rf"(to|target|destination|dest|dst|receiver){_SUFFIX}")
 _OPENS = re.compile(r"^[\[{]", re.MULTILINE)  # JSON with a mistake before or at its start
 
 Way = tuple[str, str]
@@ -184,7 +186,7 @@ def _require_aligned(row: TableRow, source: str, columns: list[str], where: str)
 
 def _pairs(rows: Sequence[TableRow], where: str) -> _Table | None:
     """Return the times of a list with two cities in each row; None if the rows are not a list."""
-    found = _named_ends(rows) or _unnamed_ends(rows)
+    found = _named_ends(rows) or _unnamed_ends(rows) or _numbered_ends(rows)
     if found is None:
         return None
     start, ends = found
@@ -228,6 +230,15 @@ def _unnamed_ends(rows: Sequence[TableRow]) -> tuple[int, tuple[int, int]] | Non
     if all(map(is_gap, seconds)) or any(not cell or is_time(cell) for cell in seconds):
         return None
     return timed[0], (0, 1)
+
+
+def _numbered_ends(rows: Sequence[TableRow]) -> tuple[int, tuple[int, int]] | None:
+    """Recognise a header such as `site_a,site_b,rtt` above pairs of numbered sites."""
+    header, *body = rows
+    has_numbers = body and all(row.at(0).isdecimal() and row.at(1).isdecimal() for row in body)
+    if not has_numbers or not all(header.cells) or any(map(is_time, header.cells)):
+        return None
+    return (1, (0, 1)) if list(map(says_time, header.cells)) == [False, False, True] else None
 
 
 def _texts(rows: Iterable[TableRow]) -> list[str]:

@@ -6,6 +6,7 @@ also asks whether the numbers can be weights. The reference prints the rule and 
 
 import re
 from collections import Counter
+from collections.abc import Iterable
 from fractions import Fraction
 from functools import partial
 from itertools import pairwise
@@ -50,6 +51,10 @@ _OTHER_STATISTIC = re.compile(
     r"|sd|std?\.? ?dev\.?|standard deviation|variance|iqr|mad|mdev|range|jitter):?"
 )
 """Such a word alone does not show that a row is a summary."""
+_STATISTIC_IN_LABEL = re.compile(
+    r"\b(mean|avg|average|median|min|minimum|max|maximum|std?dev|percentile"
+    r"|p(?=50\b|9[059]))(?![a-z])"
+)
 _NOT_BY_CHANCE = 8  # from this many rows on, a pattern in a column is taken for a fact
 _LARGE = 100  # counts of this size rarely repeat
 
@@ -142,6 +147,18 @@ def _has_two_statistics(cells: list[str]) -> bool:
     usual = [one for one in labels if STATISTIC.fullmatch(one) or _TYPICAL.fullmatch(one)]
     others = [one for one in labels if _OTHER_STATISTIC.fullmatch(one)]
     return bool(usual) and len(usual) + len(others) > 1
+
+
+def summary_labels(labels: Iterable[str]) -> list[str]:
+    """Return labels such as `MinLatency(us)`, if they name at least two different statistics. A
+    bare `min` or `max` could be the name of an operation.
+    """
+    by_statistic: dict[str, str] = {}
+    for label in dict.fromkeys(labels):
+        is_plain = label.isdecimal() or STATISTIC.fullmatch(label)
+        if not is_plain and (found := _STATISTIC_IN_LABEL.search(words_of(label))):
+            by_statistic.setdefault(found[0], label)
+    return list(by_statistic.values()) if len(by_statistic) > 1 else []
 
 
 def words_of(heading: str) -> str:

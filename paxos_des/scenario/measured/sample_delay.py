@@ -12,7 +12,7 @@ from paxos_des.scenario.measured import cells, distributions
 from paxos_des.scenario.measured import sample_columns as rule
 from paxos_des.scenario.measured.cells import UNITS_US, TableRow, is_gap, is_time, unit_in
 from paxos_des.scenario.measured.sample_columns import SampleColumn, kind_of, says_time
-from paxos_des.scenario.measured.sample_table import SampleTable
+from paxos_des.scenario.measured.sample_table import AS_QUANTILES, SampleTable
 from paxos_des.sim.delays import Empirical, Quantiles, median_us
 from paxos_des.support.text import warn_about_input
 
@@ -161,6 +161,11 @@ class _Times:
         if short := next((row for row in cut if not all(map(is_time, row.cells))), None):
             warn_about_input(f"{self.where}: ignored line {short.line}, which has too few cells")
         for column in (one for one in self.others if one.kind != "percentile" and one.varies):
+            if not self.keys.weights and (labels := rule.summary_labels(column.cells)):
+                warn_about_input(
+                    f"{self.where}: took every row as one sample, but {short_repr(labels[0])} "
+                    f'suggests a summary; {AS_QUANTILES}, or set `weights` to "none" to confirm'
+                )
             for name, count in Counter(filter(rule.STATISTIC.fullmatch, column.cells)).items():
                 place, is_total = column.places[column.cells.index(name)], name.lower() in _TOTALS
                 is_last = count == 1 and rule.STATISTIC.fullmatch(column.cells[-1])

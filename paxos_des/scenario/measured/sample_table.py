@@ -8,7 +8,13 @@ from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import UNITS_US, TableRow, is_gap, is_time, split_rows
 from paxos_des.scenario.measured.distributions import require_few_samples
-from paxos_des.scenario.measured.sample_columns import SampleColumn, kind_of, named_share, says_time
+from paxos_des.scenario.measured.sample_columns import (
+    SampleColumn,
+    kind_of,
+    named_share,
+    says_time,
+    summary_labels,
+)
 from paxos_des.scenario.sample_keys import SampleKeys
 from paxos_des.sim.delays import SAMPLES_MAX
 from paxos_des.support.text import numbered_lines, warn_about_input
@@ -16,6 +22,7 @@ from paxos_des.support.text import numbered_lines, warn_about_input
 SAMPLES_ALLOWED = (
     "a time in ms, such as 12.3, or the output of ping, fping, ioping, fio, strace -T or Prometheus"
 )
+AS_QUANTILES = 'write its percentiles as a delay such as "quantiles 0:1ms 0.5:2ms 0.99:9ms 1:20ms"'
 _SEPARATOR = re.compile(r"[;\t|]|(?<!\d),|,(?!\d)")  # but no decimal comma
 _SPACED_CELLS = (
     rf'(?i)"[^"]*"|[(\[]\S+, \S+|\S+(?: (?:in )?[(\[]?(?:{"|".join(UNITS_US)}|%)[)\]]?(?!\S))?',
@@ -113,6 +120,8 @@ def _of_rows(lines: _Lines, keys: SampleKeys, where: str) -> SampleTable:
     is_split = spaced or (rows and re.search("[,;\t|]", dict(lines)[rows[max(start - 1, 0)].line]))
     if not is_split or not (start or keys.column or keys.need_columns()):
         advice = "a table needs a heading for each cell of a row, or a number as `column`"
+        if summary_labels(line for _, line in lines):
+            advice = f"if this is a summary, {AS_QUANTILES}"
         parse.reject(f"{where}, line {lines[0][0]}", lines[0][1], f"{SAMPLES_ALLOWED}: {advice}")
     header = rows[start - 1] if start else TableRow(0, [""] * len(rows[0].cells))
     body = [row for row in rows[start:] if row.cells != header.cells]
