@@ -1,6 +1,7 @@
 """`paxos-des replay`: run a failure again."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,8 @@ from paxos_des.report.comparison import comparison
 from paxos_des.report.failure_text import ITEMS_MAX, name_and_settings
 from paxos_des.search.failures import Failure, is_same_bug, shell_commands
 from paxos_des.search.failures.failure import DEFAULT_SEARCH, OBSOLETE, SHRINKING, checks_for_fix
+from paxos_des.search.failures.fresh_process import RunRequest
+from paxos_des.search.failures.reproducibility import find_difference
 from paxos_des.search.failures.shell_commands import (
     file_command,
     given_words,
@@ -67,6 +70,7 @@ def replay(
             note = "that run no longer has this bug, so this is a replay without --as-found"
             notes.insert(0, ("as found", note))
         replayed = replay_failure(chosen, keeps_horizon=what_if.sets_horizon)
+        replayed = replayed if what_if.changes else _with_cause_of_difference(replayed)
         notes += [] if replayed.run is None else moved_overrides(chosen, replayed.run)
         if is_obsolete(replayed) and not what_if.settings:
             notes.append(("note", OBSOLETE))
@@ -87,6 +91,23 @@ def replay(
             print_text("")
             print_diagram(picture)
     return EXIT_CODES[replayed.verdict]
+
+
+def _with_cause_of_difference(replayed: Replayed) -> Replayed:
+    """If the run differs from the saved one although no code has changed, look for the cause."""
+    failure = replayed.failure
+    if replayed.run is None or replayed.has_same_digest or failure.is_edited:
+        return replayed
+    if not failure.scenario.has_user_code or replayed.changed != ():
+        return replayed
+    request = RunRequest.of(failure.scenario, schedule=failure.schedule, checks=(failure.check,))
+    with suppress(InputError):  # another process may be unable to import the protocol
+        if difference := find_difference(request):
+            reason = f"The saved run is not reproducible: {difference}"
+            if replayed.verdict == "violated":
+                return replace(replayed, reason=f"{replayed.reason}. {reason}")
+            return Replayed(failure, "unknown", reason, replayed.run)
+    return replayed
 
 
 def _seems_fixed(found: Failure) -> bool:

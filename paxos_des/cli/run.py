@@ -51,7 +51,7 @@ from paxos_des.names import group_of
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.fresh_process import RunRequest
-from paxos_des.search.failures.reproducibility import Difference, find_difference
+from paxos_des.search.failures.reproducibility import HASH_SEEDS, Difference, find_difference
 from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.shell_commands import check_options, file_command, shell_command
 from paxos_des.sim.choices import Choice
@@ -130,6 +130,7 @@ def run(  # noqa: PLR0913 - one for each option
         if save is not None:
             more["saved"] = saved and printable(str(saved))
             more["command"] = command_for("run", *choices)
+        more |= {"hash_seeds": len(HASH_SEEDS)} if twice and difference is None else {}
         more |= {} if of_fuzz is None else {"run_of_fuzz": of_fuzz}
         print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference, **more})
         return EXIT_CODES[verdict]
@@ -204,7 +205,7 @@ def _print_findings(done: Run, difference: Difference | str | None, *, twice: bo
     if difference is not None:
         print_text("", f"Not reproducible: {difference}")
     elif twice:
-        print_text("", "Reproducible: other processes run it in the same way.")
+        print_text("", f"Reproducible: the run is identical under {len(HASH_SEEDS)} hash seeds.")
     print_violations(done.violations)
     if done.violations and done.scenario.may_break_timing:
         print_text("", MOVED_TIMERS)

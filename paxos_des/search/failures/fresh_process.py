@@ -117,6 +117,7 @@ class FreshProcess:
         if self._process is not None:
             self._process.kill()
             self._process.communicate()
+            self._process = None
 
 
 def _other_hash_seed() -> int:

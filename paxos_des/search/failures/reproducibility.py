@@ -6,7 +6,7 @@ replayed, and "ok" says nothing.
 """
 
 import re
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from itertools import zip_longest
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -21,9 +21,14 @@ from paxos_des.scenario.user_code import homes_of
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.sim.describe import format_duration
 
+HASH_SEEDS = (0, 39, 1, 2, 3, 4, 5, 6)
+"""The first two order pairs of node names differently. Any other set of two strings has the same
+order under all eight with a probability of 1 in 128."""
 _VALUE_MAX = 80
 """Characters of a value that are shown."""
 _KEPT_STATE = "state that a module or a class keeps from one run to the next"
+_OUTSIDE_INPUT = "the clock, random numbers, or the address of an object"
+_SET_ORDER = "the order of a set: sort it first"
 _ADDRESS = re.compile("0x[0-9a-f]{6,}")
 
 
@@ -69,28 +74,27 @@ def find_difference(request: RunRequest) -> Difference | None:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(TemporaryDirectory()))
         protocol = request.scenario["protocol"]
-        first, same = FreshProcess(protocol, 0), FreshProcess(protocol, 0)
-        other = FreshProcess(protocol, 39)
-        for process in (first, same, other):
-            stack.callback(process.close)
-        runs = (first, "first"), (same, "same"), (other, "other"), (first, "again")
-        for process, name in runs:
-            traced = msgspec.structs.replace(request, trace=str(folder / name))
-            if process.repeat(traced) is None:
-                message = f"another process cannot run {short_repr(protocol)}"
-                raise InputError(message)
-        for name, cause in (
-            ("same", "the clock, random numbers, or the address of an object"),
-            ("other", "the order of a set: sort it first"),
-            ("again", _KEPT_STATE),
-        ):
-            found = _first_difference(folder / "first", folder / name, cause)
+        first = stack.enter_context(closing(FreshProcess(protocol, HASH_SEEDS[0])))
+        _save_trace(first, request, folder / "first")
+        trials = [(FreshProcess(protocol, HASH_SEEDS[0]), _OUTSIDE_INPUT)]
+        trials += [(FreshProcess(protocol, seed), _SET_ORDER) for seed in HASH_SEEDS[1:]]
+        trials.insert(2, (first, _KEPT_STATE))  # it is cheaper than the remaining hash seeds
+        for process, cause in trials:
+            with closing(process):
+                _save_trace(process, request, folder / "other")
+            found = _first_difference(folder / "first", folder / "other", cause)
             if found is not None and found.cause == _KEPT_STATE:
                 cause_in_library = program_hooks().kept_between_runs(request.run)
                 return msgspec.structs.replace(found, cause=cause_in_library or cause)
             if found is not None:
                 return found
     return None
+
+
+def _save_trace(process: FreshProcess, request: RunRequest, file: Path) -> None:
+    if process.repeat(msgspec.structs.replace(request, trace=str(file))) is None:
+        message = f"another process cannot run {short_repr(request.scenario['protocol'])}"
+        raise InputError(message)
 
 
 def _first_difference(one: Path, other: Path, cause: str) -> Difference | None:

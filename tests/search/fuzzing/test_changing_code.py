@@ -168,7 +168,7 @@ def test_a_run_says_whether_it_is_reproducible(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for change, code, said in (
-        ("nothing", 0, "Reproducible: other processes run it in the same way."),
+        ("nothing", 0, "Reproducible: the run is identical under 8 hash seeds."),
         ("the order of a set", 3, "Not reproducible: event "),
     ):
         folder = tmp_path / change
