@@ -23,6 +23,7 @@ from paxos_des.cluster.corrected_rules import old_rules_of_checks
 from paxos_des.cluster.run import Run
 from paxos_des.cluster.trace_reader import check_lines, read_trace
 from paxos_des.errors import RunTooLongError
+from paxos_des.scenario.implicit_nemesis import keeping_nodes_down
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocol_name import protocol_name
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module_to_import
@@ -63,7 +64,8 @@ def scenario_of(name: str | None, settings: Sequence[str], protocol: str | None)
             for one in settings
             if one.startswith("protocol=")
         )
-        name = definition_of(protocol or next(named, DEFAULT_PROTOCOL)).preset
+        preset = definition_of(protocol or next(named, DEFAULT_PROTOCOL)).preset
+        return keeping_nodes_down(as_scenario(preset, protocol=protocol, settings=settings))
     return as_scenario(name, protocol=protocol, settings=settings)
 
 

@@ -55,6 +55,7 @@ from paxos_des.sweep.intervals import (
     summarize,
 )
 from paxos_des.sweep.measured_time import measured_time, planned_points, window_of
+from paxos_des.sweep.metrics import REVIVED
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import (
     DEFAULT,
@@ -382,7 +383,7 @@ def _columns(
     columns = [
         [name.replace("_", " "), *(str(one[name]) for one in shown.values())] for name in varied
     ]
-    for name in ("runs", "violated", "cluster_size", PRIMARY, CLIENTS_DOWN, *NUMBERS):
+    for name in ("runs", "violated", "cluster_size", REVIVED, PRIMARY, CLIENTS_DOWN, *NUMBERS):
         if name in points and name not in varied and matters.get(name, True):
             intervals = {at: _interval(name, one, scenarios[at]) for at, one in shown.items()}
             title = TITLES.get(name, name.removesuffix("_us").replace("_", " "))
@@ -471,7 +472,7 @@ def _number(name: str, value: float) -> str:
         return f"{value:,.1f}/s" if value >= 1 else f"{value:.2g}/s"
     if name.endswith("_us"):
         return _time(value, round)
-    return f"{value:,.4g}/run" if name == LEADER_CHANGES else str(value)
+    return f"{value:,.4g}/run" if name in (LEADER_CHANGES, REVIVED) else str(value)
 
 
 def _time(time_us: float, rounded: Callable[[float], int]) -> str:

@@ -36,7 +36,7 @@ from paxos_des.sim.delays import Constant, Delay
 from paxos_des.sim.disk import DiskFaultModel
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import event_of_call
-from paxos_des.sim.events import DropEvent, EndEvent, PrimaryEvent
+from paxos_des.sim.events import DropEvent, EndEvent, HealEvent, PrimaryEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import LinkConfig, Network, NetworkPlan
 from paxos_des.sim.ordered_network import OrderedNetwork
@@ -218,6 +218,8 @@ class Cluster:
             for name, costs in prepared.costs.items()
         }
         self.failed = FailedNodes(scenario, choices)
+        if self.failed.names:
+            trace.observe(HealEvent, self.failed.note_heal)
         if scenario.failed_needs_primary:
             trace.observe(PrimaryEvent, self.failed.note)
         self.fault_injector: FaultInjector | None = None

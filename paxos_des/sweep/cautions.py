@@ -9,6 +9,7 @@ import numpy as np
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.faults.failed_nodes import keys_that_fail_nodes
 from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.delays import quantile_function
@@ -34,7 +35,7 @@ from paxos_des.sweep.late_requests import (
     share_before_timeout,
 )
 from paxos_des.sweep.measured_time import window_of
-from paxos_des.sweep.metrics import MISSED_MARKS
+from paxos_des.sweep.metrics import MISSED_MARKS, REVIVED
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.plan import Point, Settings
@@ -114,6 +115,18 @@ def cautions(
             row[BEFORE_TIMEOUT] = share_before_timeout(latencies_us, unanswered, trial)
         late_points.append(LatePoint(points[at], trial, list(rows.values())))
     yield from causes_of_late_requests(late_points)
+
+
+def revived_nodes(points: Sequence[Point], table: pd.DataFrame, told: set[str]) -> Iterator[str]:
+    """Yield a warning if failed nodes came back early, unless their keys were `told` already."""
+    most = measured_numbers(table, REVIVED).to_numpy().reshape(len(points), -1).max(axis=1)
+    point = points[most.argmax()]
+    keys = keys_that_fail_nodes(point.scenario)
+    if most.any() and told.isdisjoint(keys):
+        yield (
+            f"{where(point)}{' and '.join(keys)} did not keep the nodes down: up to "
+            f"{most.max():.0f} of them were healed{likewise(int((most > 0).sum()) - 1)}"
+        )
 
 
 def unreached_marks(points: Sequence[Point], table: pd.DataFrame) -> Iterator[str]:

@@ -48,6 +48,7 @@ from paxos_des.sweep.decisions import (
     DECIDED,
     FIRST_DECISION,
 )
+from paxos_des.sweep.metrics import REVIVED
 from paxos_des.sweep.outages import ENDS_IN_OUTAGE, NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.provenance import (
@@ -174,7 +175,8 @@ def service_points(table: pd.DataFrame, by: Sequence[str]) -> pd.DataFrame:
             if statistic != "max":
                 varies[name] = [differ(runs[column], statistic) for _, runs in points]
                 found |= {end_key(name, end): one[end] for end in ("low", "high")}
-    for column in (*BIASES, QUEUE_GROWS, CLIENTS_DOWN, NO_CLIENT, UNOBSERVED):
+    revived = [REVIVED] if measured_numbers(table, REVIVED).any() else []
+    for column in (*BIASES, QUEUE_GROWS, CLIENTS_DOWN, NO_CLIENT, UNOBSERVED, *revived):
         if is_measured(table, column):
             found[column] = [runs[column].astype(float).mean() for _, runs in points]
     if is_measured(table, "primary_failed"):

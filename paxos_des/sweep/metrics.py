@@ -20,7 +20,7 @@ __all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
 # It was released under this path.
 __getattr__ = lazy_getattr(__name__, {"PARTS": "paxos_des.paxos.adapter.summary"})
 _OF_CLIENTS = (Request, Reply, Redirect)
-MISSED_MARKS = "missed_marks"
+MISSED_MARKS, REVIVED = "missed_marks", "revived_nodes"
 
 COLUMNS = {
     "measured_requests": "number of requests that count",
@@ -76,6 +76,7 @@ COLUMNS = {
     "late_fault_us": "time of the first fault after all requests that count are answered, or have "
     "no answer by their deadline; unless it only continues random or repeated ones",
     MISSED_MARKS: "the marks in `must_reach` that the run did not reach, as a JSON list",
+    REVIVED: "number of failed nodes that a `heal`, the nemesis or `extend` brought back early",
     DECIDED: "for a custom protocol without clients: 1 if a node called `learned` at any time in "
     "the run, otherwise 0",
     FIRST_DECISION: "time from the start of the run to that first call; missing if there was none",
@@ -90,6 +91,7 @@ class Meter:
     def __init__(self, cluster: Cluster, window: Window) -> None:
         self._window = window
         self._network = cluster.network
+        self._failed = cluster.failed
         self._nodes = Nodes(cluster)
         scenario = cluster.scenario
         hears_answers = scenario.definition.client_habits.gets_answers and scenario.total_requests
@@ -118,6 +120,7 @@ class Meter:
         end_us = run.stats.simulated_us
         found: Row = {"simulated_us": end_us, "measured_until_us": end_us}
         found["measured_from_us"] = self._window.warm_up_us
+        found[REVIVED] = len(self._failed.revived_us)
         # A cluster that answers although no node says that it leads needs no leader.
         may_lead = not run.stats.answered and run.scenario.definition.names_leaders
         if self._nodes.elections or may_lead:

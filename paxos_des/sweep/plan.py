@@ -32,7 +32,7 @@ from paxos_des.sweep.decisions import (
     DECIDED,
     FIRST_DECISION,
 )
-from paxos_des.sweep.metrics import COLUMNS, MISSED_MARKS
+from paxos_des.sweep.metrics import COLUMNS, MISSED_MARKS, REVIVED
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 
 POINTS_MAX = 1_000_000
@@ -100,7 +100,7 @@ NEWEST = (
     NO_ANSWER, NO_ANSWER_IS_OPEN, "late_by_timeout", "timeout_wait_us", "measured_from_us",
     "measured_until_us", "late_fault_us", "primary_failed", "start_up_bias", "burst_bias",
     "unobserved", "clients_down_us", "no_client_us", "stopped_clients", "queue_grows",
-    "ends_in_outage", DECIDED, FIRST_DECISION, MISSED_MARKS,
+    "ends_in_outage", DECIDED, FIRST_DECISION, MISSED_MARKS, REVIVED,
 )  # fmt: skip
 """Programs for earlier releases may give a metric such a name. It replaces the measured column."""
 REPLACEABLE = ("throughput", "client_wait_us", "utilisation", *NEWEST)

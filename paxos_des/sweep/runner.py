@@ -34,6 +34,7 @@ from paxos_des.sweep.cautions import (
     cautions,
     have_clients_finished,
     lacks_requests,
+    revived_nodes,
     unreached_marks,
 )
 from paxos_des.sweep.client_downtime import (
@@ -206,7 +207,12 @@ def sweep(
     idle.warn()
     table = store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
     _require_requests(table, points[0].scenario, wanted)
-    untested = *never_ran_sentences(unused), *unreached_marks(points, table), *stalls.sentences()
+    untested = (
+        *never_ran_sentences(unused),
+        *unreached_marks(points, table),
+        *revived_nodes(points, table, idle.told),
+        *stalls.sentences(),
+    )
     for sentence in (*untested, *cautions(points, table, wanted, extend)):
         warnings.warn(sentence, UntestedWarning, stacklevel=2)
     return table

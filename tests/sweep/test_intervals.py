@@ -272,8 +272,7 @@ def test_an_end_is_open_until_there_are_enough_values():
     assert one(range(1, 101), "p50") == (50, 40, 61, 100)
 
 
-@pytest.mark.filterwarnings("ignore:the mean latency")
-def test_an_end_that_depends_on_unanswered_requests_is_open():
+def test_an_end_that_depends_on_unanswered_requests_is_open(recwarn):
     runs = [
         {"unanswered": count, "seed": seed, "deadline_us": 50, "latency_us": np.arange(100)}
         for count in (0, 20)
@@ -284,6 +283,8 @@ def test_an_end_that_depends_on_unanswered_requests_is_open():
     for statistic, is_open in (("p50", False), ("p90", True), ("mean", True)):
         found = summarize(table, "latency_us", "unanswered", statistic)
         assert list(np.isinf(found["high"])) == [False, is_open], statistic
+        assert len(recwarn) == (statistic == "p90"), statistic
+        recwarn.clear()
     assert compare(table, "latency_us", "unanswered", 0)["high"][0] == np.inf
     assert compare(table, "latency_us", "unanswered", 20)["low"][0] == -np.inf
 

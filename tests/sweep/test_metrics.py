@@ -286,6 +286,8 @@ def test_every_mutant_can_be_measured() -> None:
 
 
 def test_utilisation_is_measured_if_clients_are_still_busy_at_the_end():
-    row = with_faults(clients=1, horizon="210ms", receive_cost={"acceptor-*": "1ms"})
+    scenario = EVERY_20_MS.replace(clients=1, horizon="210ms", receive_cost={"acceptor-*": "1ms"})
+
+    row = measure(scenario, deadline_us=50_000)
 
     assert row["utilisation"] == pytest.approx(1 / 21, rel=0.15)  # one Accept per round trip

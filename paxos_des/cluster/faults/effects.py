@@ -24,6 +24,7 @@ class FaultEffect:
     has_changed: bool = False  # so far; `Effects.has_changed` also looks at what still lasts
     has_crashed_at_write: bool = False
     is_cut_short: bool = False  # by the end of the nemesis
+    missed_link: Place | None = None  # it began at time 0, after a message had left on this link
     # By number and hold: the part of the fault that lasts there, and the count at its start.
     lasting: dict[tuple[int, Hold], tuple[Fault, int]] = field(default_factory=dict)
 
@@ -58,6 +59,14 @@ class Effects:
     def begin(self, number: int, hold: Hold, fault: Fault) -> None:
         if effect := self.by_number.get(number):
             effect.lasting[number, hold] = fault, self._count(fault, hold)
+            if not self._network.env.now and self._has_missed_message(fault, hold[1]):
+                effect.missed_link = effect.missed_link or hold[1]
+
+    def _has_missed_message(self, fault: Fault, place: Place) -> bool:
+        if len(place) == 1 or not self._network.has_carried(*place):
+            return False
+        sent = (kind.__name__ for kind in self._network.sent_by_type)
+        return not fault.types or any(name in fault.types for name in sent)
 
     def end(self, number: int, hold: Hold) -> None:
         if effect := self.by_number.get(number):

@@ -5,7 +5,7 @@ from paxos_des.names import NodeId
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceKey, ChoiceSource, probability_threshold, stream_id
-from paxos_des.sim.events import PrimaryEvent
+from paxos_des.sim.events import HealEvent, PrimaryEvent
 
 _BY_CHANCE = '{"by":"chance"}'
 
@@ -26,6 +26,7 @@ class FailedNodes:
         self._by_chance = _draw_by_chance(scenario, choices) if scenario.failure_probability else ()
         self.names = self._with_chance(self.names)
         self._is_due = bool(scenario.failed_at_us)
+        self.revived_us: dict[NodeId, int] = {}  # when each came back early: see `note_heal`
 
     @property
     def possible(self) -> tuple[Names, ...]:
@@ -42,6 +43,13 @@ class FailedNodes:
                 self.centre = entry.primary
                 self.names = self._with_chance(self._scenario.failed_around(entry.primary))
 
+    def note_heal(self, event: HealEvent) -> None:
+        """Record a node that comes back while the scenario's keys say that it is failed."""
+        until_us = self._scenario.failed_until_us
+        is_early = until_us is None or event.time_us < until_us
+        if is_early and not self._is_due and event.node in self.names:
+            self.revived_us.setdefault(event.node, event.time_us)
+
     def fail(self, injector: FaultInjector) -> None:
         """Fail them after the start. As a fault, that outlasts another `fail` with a duration."""
         self._is_due = False
@@ -53,6 +61,11 @@ class FailedNodes:
             return names
         failed = {*names, *self._by_chance}
         return tuple(name for name in self._scenario.roles.servers if name in failed)
+
+
+def keys_that_fail_nodes(scenario: Scenario) -> list[str]:
+    keys = ("failed_nodes", *scenario.definition.failed_keys, "failure_probability")
+    return [key for key in keys if getattr(scenario, key) != scenario.fields[key].default]
 
 
 def _draw_by_chance(scenario: Scenario, choices: ChoiceSource) -> Names:

@@ -8,6 +8,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
+from paxos_des.cluster.faults.failed_nodes import keys_that_fail_nodes
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.cluster.faults.nemesis import FaultBudget
 from paxos_des.cluster.faults.spared_nodes import possible_targets
@@ -56,6 +57,7 @@ _WHY_UNCHANGED: dict[FaultKind, str] = {
     "timeout": "no such timer was set",
     "hold-timers": "no such timer was due while it lasted",
 }
+_STOP_MESSAGES = ("cut", "partition", "flap", "filter", "hold", "lose")
 _Test = Callable[[Cluster], bool]
 
 
@@ -63,7 +65,11 @@ def doubts_about_faults(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from (one for one in _doubts_about_failed(it) if one.subject.split()[0] in asked.keys)
     faults = {fault: _subject(fault) for _, fault in asked.items("faults")}
     yield from _ended_by_nemesis(it, asked, faults)
+    if any(fault.kind == "heal-all" or "fail" in fault.rule.ends for fault in faults):
+        for key in keys_that_fail_nodes(it):
+            yield Doubt(key, "", rest=" on healed nodes", why_of=_describe_revival)
     for fault, subject in faults.items():
+        yield from _doubts_about_start_up(fault, subject)
         yield from _doubts_about_script(it, fault, subject)
         yield from _doubts_about_fault(it, fault, subject)
         yield from doubts_about_partition(it, fault, subject)
@@ -102,6 +108,12 @@ def _subject(fault: Fault) -> str:
     if fault.trigger is None:
         return f"the fault at {unparse_duration(fault.at_us)} ({fault})"
     return f"the fault {describe_moment(fault.to_dict())} ({fault})"
+
+
+def _doubts_about_start_up(fault: Fault, subject: str) -> Iterator[Doubt]:
+    if fault.kind in _STOP_MESSAGES and not (fault.at_us or fault.trigger):
+        why_of = partial(_describe_missed_message, fault)
+        yield Doubt(subject, "", rest=" on messages sent at start-up", why_of=why_of)
 
 
 def _doubts_about_script(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
@@ -348,6 +360,24 @@ def _doubts_about_listed_kind(
 
 
 # What a run has shown.
+
+
+def _describe_revival(cluster: Cluster) -> str:
+    revived_us = cluster.failed.revived_us
+    first_us = min(revived_us.values(), default=None)
+    if first_us is None or first_us == cluster.scenario.healed_us:  # see `_ended_by_nemesis`
+        return ""
+    names = ", ".join(name for name, at_us in revived_us.items() if at_us == first_us)
+    return (
+        f"a heal revived {names} at {unparse_duration(first_us)} (to end only another fault, "
+        "give it a duration; to bring failed nodes back, set failed_for)"
+    )
+
+
+def _describe_missed_message(fault: Fault, cluster: Cluster) -> str:
+    if (link := cluster.injector().effects.of(fault).missed_link) is None:
+        return ""
+    return f"it begins after on_start, when a message from {link[0]} to {link[1]} had already left"
 
 
 def _has_reached(at_us: int, cluster: Cluster) -> bool:

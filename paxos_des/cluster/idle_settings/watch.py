@@ -33,9 +33,18 @@ def _doubts(scenario: Scenario) -> tuple[Doubt, ...]:
     return (*doubts_about_keys(scenario, asked), *doubts_about_faults(scenario, asked), *used)
 
 
+def _is_observation(doubt: Doubt) -> bool:
+    """Whether a single run confirms a doubt by giving it a reason, whatever other runs show."""
+    return doubt.is_wrong is False and doubt.why_of is not None
+
+
 def _is_used(subject: str, cluster: Cluster) -> bool:
     """Return whether a run has a setting, and refutes all doubts of its own scenario about it."""
-    doubts = [one for one in _doubts(cluster.scenario) if one.subject == subject]
+    doubts = [
+        one
+        for one in _doubts(cluster.scenario)
+        if one.subject == subject and not _is_observation(one)
+    ]
     return bool(doubts) and all(
         one.is_wrong(cluster) if callable(one.is_wrong) else one.is_wrong for one in doubts
     )
@@ -55,7 +64,7 @@ class SettingsWatch:
         if is_drawn:
             self.doubts = tuple(
                 one
-                if one.is_wrong is True
+                if one.is_wrong is True or _is_observation(one)
                 else one._replace(is_wrong=partial(_is_used, one.subject))
                 for one in self.doubts
             )
@@ -86,7 +95,7 @@ class SettingsWatch:
     def keep(self, sentences: Collection[str]) -> None:
         kept = dict.fromkeys(sentences, "") | dict(one.partition("\n")[::2] for one in sentences)
         self.open = [
-            one._replace(why=one.why or kept[one.subject])
+            one._replace(why=one.why or kept.get(one.subject, ""))
             for one in self.open
             if one.is_wrong is False or (one.subject if one.why_of else str(one)) in kept
         ]
@@ -126,7 +135,7 @@ class IdleSettings:
 
     def __init__(self, watches: Iterable[SettingsWatch] = ()) -> None:
         self.watches = list(watches)
-        self._told: set[str] = set()
+        self.told: set[str] = set()
 
     def sentences(self, *, are_runs_over: bool = True, share: float = 0) -> list[str]:
         """Return what is new about the settings that at least a `share` of the scenarios have."""
@@ -135,11 +144,13 @@ class IdleSettings:
         asked, idle = Counter[str](), Counter[str]()
         reasons: dict[str, Counter[Doubt]] = {}
         partly = set[str]()  # these have some effect in a scenario, which the warning has to name
+        observed = set[str]()
         for watch in self.watches:
             asked.update({one.subject for one in watch.doubts})
             found = [
                 one for one in watch.open if one.why and (are_runs_over or one.is_wrong is False)
             ]
+            observed.update(one.subject for one in found if _is_observation(one))
             idle.update({one.subject for one in found})
             partly |= {one.subject for one in found} - {it.subject for it in found if not it.rest}
             for one in sorted(found, key=lambda one: callable(one.is_wrong)):
@@ -149,8 +160,9 @@ class IdleSettings:
             true = (one for one in counts if one.rest or subject not in partly)
             one = max(true, key=counts.__getitem__)  # the reason that most scenarios have
             is_idle = idle[subject] == asked[subject] >= share * len(self.watches)
-            if (is_idle or subject.startswith(CALL_AT)) and subject not in self._told:
-                self._told.add(subject)
+            is_idle |= subject in observed
+            if (is_idle or subject.startswith(CALL_AT)) and subject not in self.told:
+                self.told.add(subject)
                 alike.setdefault(Doubt("", one.why, rest=one.rest), []).append(subject)
         return [_sentence_about(subjects, doubt) for doubt, subjects in alike.items()]
 

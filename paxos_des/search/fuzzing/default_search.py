@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.groups import DEFAULT_NODES, declared_sizes, searched_counts, usual_counts
+from paxos_des.scenario.implicit_nemesis import keeping_nodes_down
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of
@@ -45,7 +46,7 @@ class Unnamed(NamedTuple):
         definition = definition_of(name)
         preset = as_scenario(definition.preset)
         if strategy != DEFAULT:
-            return with_protocol(preset, self.protocol, (self.where, self.keys))
+            return keeping_nodes_down(with_protocol(preset, self.protocol, (self.where, self.keys)))
         if not definition.draws_scenarios:
             preset = _with_declared_sizes(preset, definition)
             return _sparing_faults(with_protocol(preset, self.protocol, (self.where, self.keys)))

@@ -45,6 +45,7 @@ from paxos_des.sweep.intervals import (
     estimates,
     warn_of_unanswered,
 )
+from paxos_des.sweep.metrics import REVIVED
 from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.provenance import (
     ATTRIBUTE,
@@ -267,6 +268,8 @@ class Panel:
         self._remarks = set(map(remark_on_throughput, means.to_dict("records"))) - {""}
         if column in _OF_CLIENTS and measured_numbers(table, CLIENTS_DOWN).any():
             self._remarks.add("clients were down")
+        if measured_numbers(table, REVIVED).any():
+            self._remarks.add("failed nodes revived")
         self._do_runs_agree = pd.Series(data=False, index=found.index)
         if self.is_share and statistic == "mean":
             self._do_runs_agree |= np.isclose(

@@ -1,0 +1,37 @@
+"""Keeps a nemesis that the user did not ask for from reviving the nodes that the user stopped."""
+
+from paxos_des.errors import ScenarioError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.validate import endless_faults
+
+
+def keeping_nodes_down(scenario: Scenario) -> Scenario:
+    """Set `nemesis.ends = "own"` in a default preset if its nemesis could revive a stopped node.
+
+    Other scenarios are returned unchanged, so that their runs keep their digests.
+    """
+    healed_us = scenario.healed_us
+    if healed_us is None or "nemesis" in scenario.given_keys or not scenario.has_outages:
+        return scenario
+    try:
+        sparing = scenario.replace(**{"nemesis.ends": "own"})
+    except ScenarioError:  # a liveness deadline needs those nodes; the run warns that they return
+        return scenario
+    if not _may_have_stopped_nodes(sparing, healed_us):
+        return scenario
+    return sparing.with_given_keys(scenario.given_keys)
+
+
+def _may_have_stopped_nodes(scenario: Scenario, at_us: int) -> bool:
+    if scenario.may_fail_nodes and scenario.failed_at_us <= at_us:
+        until_us = scenario.failed_until_us
+        if until_us is None or until_us > at_us:
+            return True
+    if any(rule.end_us is None or rule.end_us > at_us for rule in scenario.random_failures):
+        return True
+    endless = endless_faults(scenario, ()).values()
+    for fault in scenario.faults:
+        outlasts = fault in endless or fault.at_us + fault.length_us > at_us
+        if fault.rule.stops and fault.at_us <= at_us and outlasts:
+            return True
+    return False
