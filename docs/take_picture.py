@@ -29,7 +29,7 @@ def take_picture() -> None:
         page = Path(folder) / "page.html"
         write_page(Failure.load(schedule_path("paxos-2009")).replay(), page, TITLE)
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        tab = browser.new_page(viewport={"width": 1280, "height": 1400}, color_scheme="light")
+        tab = browser.new_page(viewport={"width": 1280, "height": 800}, color_scheme="light")
         tab.goto(page.as_uri())
         tab.wait_for_selector("body[data-ready]")
         tab.screenshot(path=PICTURE)

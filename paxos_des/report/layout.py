@@ -5,6 +5,7 @@ Both work on finished lines, so the text is the same with and without colour.
 
 import re
 from collections.abc import Iterator
+from math import inf
 from typing import Literal
 
 Style = Literal["", "time", "node", "new", "fault", "violation"]
@@ -60,7 +61,7 @@ def wrap_line(line: str, width: int, *, has_colour: bool = False) -> list[str]:
 
 def _line_ranges(line: str, width: int, indent: int) -> Iterator[tuple[int, int]]:
     start, room = 0, max(1, width)
-    masked = _mask_short_values(line, width - indent) if len(line) > room else line
+    masked = with_unbreakable_values(line, width - indent) if len(line) > room else line
     while len(line) - start > room:
         fitting = masked[start : start + room + 1].rpartition(" ")[0].rstrip()
         end = start + (len(fitting) or room)
@@ -69,8 +70,8 @@ def _line_ranges(line: str, width: int, indent: int) -> Iterator[tuple[int, int]
     yield start, len(line)
 
 
-def _mask_short_values(line: str, room: int) -> str:
-    """Replace the spaces inside short strings, requests, durations and brackets."""
+def with_unbreakable_values(line: str, room: float = inf) -> str:
+    """Use no-break spaces inside short strings, requests, durations and brackets."""
     characters, open_brackets = list(line), []
     for token in _TOKEN.finditer(line):
         start, end = token.span()
@@ -80,7 +81,7 @@ def _mask_short_values(line: str, room: int) -> str:
             start = open_brackets.pop()
         word_start = line.rfind(" ", 0, start)
         if end - start <= _SHORT_VALUE and end - word_start < room:
-            characters[start:end] = "_" * (end - start)
+            characters[start:end] = line[start:end].replace(" ", "\N{NO-BREAK SPACE}")
     return "".join(characters)
 
 

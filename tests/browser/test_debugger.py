@@ -26,7 +26,7 @@ def test_a_step_has_what_the_command_prints_and_the_lines_that_do_not_run(open_p
     page = open_page(cached_page_of(run))
 
     expect(page.locator("#sharing")).to_contain_text("contains source code")
-    for button in page.locator("#why .call").all():
+    for button in page.locator("#steps .call .step").all():
         button.click()
         current = page.locator("#summary-steps [aria-current]")
         expect(current).to_have_text(button.text_content().split()[0])
@@ -40,10 +40,10 @@ def test_a_step_has_what_the_command_prints_and_the_lines_that_do_not_run(open_p
 
 def test_links_lead_to_other_steps_and_the_back_button_returns(open_page):
     page = open_page(cached_page_of(of_mutant("accept-below-promise")))
-    page.locator("#why .call").last.click()
+    page.locator("#steps .call .step").last.click()
     expect(page.locator("#debugger")).to_be_visible()
     last, cause = open_step(page), page.locator("#cause-of-step").text_content()
-    sender, sent_in = re.search(r"from (\S+), sent in #(\d+)", cause).groups()
+    sender, sent_in = re.search(r"← (\S+) .*, sent in #(\d+)", cause).groups()
 
     page.locator("#cause-of-step a").nth(1).click()
     expect(page.locator("#cause-of-step")).to_contain_text(re.compile(rf"^#{sent_in} .* {sender}"))
@@ -59,7 +59,7 @@ def test_an_arrow_opens_its_step_and_the_keys_go_on_from_there(open_page):
     page = open_page(cached_page_of(of_preset("duel", seed=0)))
     page.locator("#rows .event", has_text="Promise").last.click()
 
-    expect(page.locator("#cause-of-step")).to_contain_text("gets Promise")
+    expect(page.locator("#cause-of-step")).to_contain_text("Promise(")
     expect(page.locator("#listing")).to_contain_text("leader.py, Leader.on_message")
     expect(page.locator("#rows .here")).to_be_in_viewport()
     first, entries = open_step(page), page.evaluate("history.length")
@@ -86,7 +86,7 @@ class Marked(Node):
 
 def test_code_and_values_stay_text(open_page):
     page = open_page(cached_page_of(simulate(Scenario(protocol=Marked, nodes=1))))
-    page.locator("#why .call").click()
+    page.locator("#steps .call .step").click()
 
     expect(page.locator("#listing")).to_contain_text("# <b>bold</b>")
     expect(page.locator("#listing")).to_contain_text("becomes '</script><img src=x")
@@ -97,11 +97,11 @@ def test_links_work_in_the_frame_of_a_notebook(open_page):
     html = cached_page_of(of_mutant("accept-below-promise"))
     frame = f'<iframe width="1200" height="800" srcdoc="{escape(html)}"></iframe>'
     inner = open_page(f"<body data-ready>{frame}").frame_locator("iframe")
-    inner.locator("#why .call").last.click()
+    inner.locator("#steps .call .step").last.click()
     link = inner.locator("#cause-of-step a").nth(1)
     number = link.text_content()
     link.click()
 
     expect(inner.locator("#cause-of-step a").first).to_have_text(number)
     inner.locator("#next").click()
-    expect(inner.locator("#why")).to_be_attached()
+    expect(inner.locator("#steps")).to_be_attached()

@@ -62,11 +62,12 @@ def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> 
 def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
     page = open_page(cached_page_of(of_mutant("refuses-higher-accept")))
     title = page.title()
+    page.locator("#choose-steps").select_option("all")
 
-    focus(page, "phase 1 of ballot (12,")
+    focus(page, "phase 1 of (12,")
     page.keyboard.press("Enter")
-    assert "phase 1 of ballot (12," in page.locator("#steps .here").inner_text()
-    assert "phase 1 of ballot (12," in page.evaluate(FOCUSED)["name"]
+    assert "phase 1 of (12," in page.locator("#steps .here").inner_text()
+    assert "phase 1 of (12," in page.evaluate(FOCUSED)["name"]
 
     focus(page, "what if not?")
     link = page.evaluate(FOCUSED)["name"]

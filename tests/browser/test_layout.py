@@ -28,6 +28,15 @@ def test_nothing_is_cut_off(make_run, width, open_page):
     assert page.evaluate(CUT_OFF) == []
 
 
+@pytest.mark.parametrize("name", ["volatile-vote", "stale-local-read", "refuses-higher-accept"])
+def test_the_first_screen_shows_the_headline_the_diagram_and_the_first_step(name, open_page):
+    page = open_page(cached_page_of(of_mutant(name)))
+
+    for selector in ("#head", "#lanes", "#rows .here", "#steps li:first-child"):
+        expect(page.locator(selector)).to_be_in_viewport(ratio=0.99)
+    expect(page.locator("ol")).to_have_count(1)
+
+
 def test_a_click_on_the_overview_goes_to_that_moment(open_page):
     page = open_page(cached_page_of(crash()))
 

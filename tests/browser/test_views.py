@@ -37,14 +37,16 @@ def test_what_if_not_shows_the_run_without_an_override(open_page: Callable[..., 
 def test_each_step_of_the_explanation_leads_to_its_event(open_page):
     run = of_mutant("volatile-vote")
     page = open_page(cached_page_of(run))
-    steps, text = page.locator("#why .call").all(), run.explain()
+    steps, text = page.locator("#steps .call .step").all(), run.explain()
 
     assert len(steps) > 3
     for step in steps:
         step.click()
-        _, number, unit, node, *_ = step.text_content().replace("'s", "").split()
-        assert step.text_content() in text
+        _, number, unit, node, *_ = step.text_content().split()
+        assert " ".join(step.text_content().split()) in " ".join(text.split())
         expect(page.locator("#now")).to_contain_text(f"{number} {unit} · {node}")
+        expect(step).to_have_attribute("aria-current", "step")
+        expect(page.locator("#rows .here")).to_contain_text(step.text_content().split()[0])
         expect(page.locator("#rows .here")).to_be_in_viewport()
 
 

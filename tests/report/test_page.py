@@ -191,5 +191,5 @@ def test_the_state_of_a_node_includes_what_is_wrong_with_it() -> None:
 def test_a_page_says_if_its_command_repeats_the_run_before_shrinking():
     run = simulate(Scenario.named("duel"))
 
-    assert "To repeat it: <code>" in page_of(run, command="paxos-des replay x.json")
+    assert "To replay it: <code>" in page_of(run, command="paxos-des replay x.json")
     assert "before shrinking: <code>" in page_of(run, command="paxos-des replay x.json --as-found")

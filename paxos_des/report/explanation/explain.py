@@ -42,6 +42,7 @@ class Explanation:
     moments: tuple[Moment, ...] = ()
     tables: tuple[list[str], ...] = ()
     story: Story | None = None
+    diagnosis: tuple[str, ...] = ()  # the last paragraphs of `head`
 
     def lines(self) -> list[str]:
         """Return a line for each paragraph, so that a sentence can be searched for."""
@@ -113,12 +114,13 @@ def _explained(run: Run, story: Story | None) -> Explanation:
     if story is None or not story.rows:
         return Explanation(head, tuple(_foot(run, 0, len(run.overrides))), story=story)
     found = Findings(story) if run.first_violation or is_stalled(run) else None
-    if found is not None:
-        head += tuple(_diagnosis(found))
+    diagnosis = tuple(_diagnosis(found)) if found else ()
     moments, faults = moments_of(story, found)
     told = sum(one.is_override for one in (*moments, *faults))
     foot = tuple(_foot(run, len(faults), len(run.overrides) - told))
-    return Explanation(head, foot, tuple(moments), tuple(tables_of(story)), story)
+    return Explanation(
+        head + diagnosis, foot, tuple(moments), tuple(tables_of(story)), story, diagnosis
+    )
 
 
 def _diagnosis(found: Findings) -> Iterator[str]:

@@ -61,10 +61,10 @@ function drawStep(number) {
   byId("debugger").hidden = !number;
   document.body.classList.toggle("debugging", Boolean(number));
   if (!number) return;
-  const links = Array.from(document.querySelectorAll("#why .call"), (button) => linked(Number(button.dataset.step)));
+  const links = (page.runs[0].summary ?? []).map(numberOf).filter(Boolean).map(linked);
   for (const link of links) link.ariaCurrent = link.textContent === `#${number}` ? "step" : null;
   byId("summary-steps").replaceChildren(links.length ? "Steps of the summary:" : "", ...links);
-  const missing = `Step #${number} is not in this page. To see it, use show --step ${number}, or explain(step=${number}).`;
+  const missing = `Step #${number} is not in this report. To see it, use show --step ${number}, or explain(step=${number}).`;
   let line = 0;
   const lines = page.steps.opened[number]?.[1].map((by) => page.steps.lines[line += by]) ?? [["h", 0, 0, [missing]]];
   byId("cause-of-step").replaceChildren(...lines[0][3].map(linked));

@@ -20,6 +20,7 @@ let cursor = 0;
 let focus = null; // the slot that is shown
 let items = []; // what the diagram shows: numbers of events, and [first, last] of those left out
 let unfolded = new Set();
+let chosenList = null; // which steps the reader has asked for
 let timer = null;
 
 // Data.
@@ -62,15 +63,22 @@ function eventsOf(mode) {
   for (const round of table().rounds) {
     for (const row of run.elections[round] || []) found.add(row);
   }
-  for (const [row, , , slot] of stepsShown()) if (slot === focus) found.add(row);
+  for (const [row, , , slot] of stepsOfSlot()) if (slot === focus) found.add(row);
   return [...found].sort((a, b) => a - b);
 }
 
 const isMain = ([, kind]) => !["change", "event", "chosen"].includes(kind);
 
-/** Return the steps about the slot, and those about all slots. */
+const numberOf = (step) => step[5]; // only steps of the summary have one
+
 function stepsShown() {
-  if (byId("only-main").checked) return run.steps.filter(isMain);
+  const choice = byId("choose-steps").value;
+  if (choice === "summary") return run.summary;
+  return choice === "main" ? run.steps.filter(isMain) : stepsOfSlot();
+}
+
+/** Return the steps about the slot, and those about all slots. */
+function stepsOfSlot() {
   if (!run.slots[key(focus)] || Object.keys(run.slots).length < 2) return run.steps;
   return run.steps.filter(([, , , slot]) => slot === focus || slot === null);
 }
@@ -122,7 +130,8 @@ function showTable() {
   if (isOfSlot) {
     const help = [page.round[1]];
     if (isNarrow) help.push("P: promised. V: voted.");
-    if (page.disks) help.push("Only what is on disk is shown.");
+    if (cells.some((cell) => cell[3] === "unsynced")) help.push("Dashed: a vote that was sent, but has no durable record.");
+    if (page.disks) help.push("Only durable promises are shown.");
     byId("table").caption.append(element("small", "", help.join(" ")));
   }
   const head = element("tr", "", element("th", "", isOfSlot ? page.round[0] : "index"));
@@ -156,7 +165,7 @@ function showTable() {
       if (!learned[round].includes(value)) learned[round].push(value);
       content.className = `value v${learned[round].indexOf(value) % VALUE_COLOURS}`;
     }
-    if (kind === "lost") content.classList.add("lost");
+    if (kind === "lost" || kind === "unsynced") content.classList.add(kind);
     if (at === cursor) content.classList.add("new");
     rows[round].cells[columns.indexOf(node) + 1].replaceChildren(content);
   }
@@ -174,6 +183,26 @@ function showTable() {
   byId("table").tBodies[0].replaceChildren(...rows.filter((_, row) => isShown(row)).slice(-TABLE_ROWS));
 }
 
+/** Return a step of the summary, with the lines that the terminal prints. */
+function summaryItem([row, kind, , , , number, lines]) {
+  const highlighted = (line) => element("span", "", ...line.map(([text, style]) => element("bdi", style, text)), "\n");
+  const button = element("button", "step", ...lines.map(highlighted));
+  button.onclick = () => {
+    reveal(row);
+    goToStep(number);
+  };
+  return element("li", `summary ${kind}`, button);
+}
+
+function eventItem([row, kind, text]) {
+  const [first = [], ...more] = linesOf(text);
+  const button = element("button", "step", element("span", "when", `at ${duration(run.time[row] || 0)}`), " ",
+    element("span", "words", ...first.map(shown)), ...more.map((line) => element("span", "detail", ...line.map(shown))));
+  button.onclick = () => openRow(row);
+  const number = run === page.runs[0] && !["fault", "override"].includes(kind) && page.steps.ofRow[row];
+  return element("li", kind, element("span", "number", number ? `#${number}` : ""), button);
+}
+
 /** List the steps of the slot; of very many, those around the cursor. */
 function showSteps() {
   const all = stepsShown();
@@ -181,15 +210,11 @@ function showSteps() {
   const start = Math.max(0, Math.min(here - STEPS_SHOWN / 2, all.length - STEPS_SHOWN));
   steps = all.slice(start, start + STEPS_SHOWN);
   listed = [start ? steps[0][0] : -1, start + STEPS_SHOWN < all.length ? steps.at(-1)[0] : Infinity];
-  byId("step-by-step").textContent = "What happens" +
+  byId("step-by-step").textContent = "Steps" +
     (steps.length < all.length ? `: ${start + 1} to ${start + steps.length} of ${all.length}` : "");
-  byId("steps").replaceChildren(...steps.map(([row, kind, text, , alternative]) => {
-    const [first = [], ...more] = linesOf(text);
-    const button = element("button", "step", element("span", "when", `at ${duration(run.time[row] || 0)}`), " ",
-      element("span", "words", ...first.map(shown)), ...more.map((line) => element("span", "detail", ...line.map(shown))));
-    button.onclick = () => openRow(row);
-    const number = run === page.runs[0] && !["fault", "override"].includes(kind) && page.steps.ofRow[row];
-    const item = element("li", kind, element("span", "number", number ? `#${number}` : ""), button);
+  byId("steps").replaceChildren(...steps.map((step) => {
+    const [, , text, , alternative] = step;
+    const item = text === null ? summaryItem(step) : eventItem(step);
     if (alternative !== null) {
       const other = element("button", "link", "what if not?");
       other.id = `without-${alternative}`;
@@ -206,19 +231,20 @@ let listed = []; // the steps between these two events are in the list
 function markSteps() {
   if (cursor <= listed[0] || cursor >= listed[1]) showSteps();
   const isBroken = ([row, kind]) => row === cursor && kind.endsWith("broken");
-  const last = lastUpTo(steps.map(([row]) => row), cursor);
-  const here = steps.some(isBroken) ? steps.findLastIndex(isBroken) : last;
+  const isCall = (step) => step[0] === cursor && numberOf(step);
+  const last = steps.findLastIndex(([row]) => row <= cursor);
+  const here = [isBroken, isCall].map((test) => steps.findLastIndex(test)).find((place) => place >= 0) ?? last;
   const items = [...byId("steps").children];
   items.forEach((item, place) => {
     item.classList.toggle("later", place > last);
     item.classList.remove("here");
-    item.children[1].removeAttribute("aria-current");
+    item.querySelector(".step").removeAttribute("aria-current");
   });
   if (!items.length) return;
   const [item, list] = [items[Math.max(0, here)], byId("steps")];
   if (here >= 0 && steps[here][0] === cursor) {
     item.classList.add("here");
-    item.children[1].setAttribute("aria-current", "step");
+    item.querySelector(".step").setAttribute("aria-current", "step");
   }
   const [top, bottom] = [item.offsetTop, item.offsetTop + item.offsetHeight];
   if (top < list.scrollTop || bottom > list.scrollTop + list.clientHeight) {
@@ -379,8 +405,9 @@ function drawItem(place) {
   const before = above === undefined ? -1 : run.time[above];
   const time = run.time[item] === before ? "" : duration(run.time[item]);
   const parts = page.texts[run.text[item]];
+  const number = run.summary?.filter(([at]) => at === item).map(numberOf).find(Boolean);
   const row = element("div", "row event", element("span", "time", time), drawEvent(item),
-    element("span", "words", aboutSlot(item, focus), run.peer[item] === run.node[item] ? "to itself: " : "",
+    element("span", "words", number ? element("b", "", `#${number} `) : "", aboutSlot(item, focus), run.peer[item] === run.node[item] ? "to itself: " : "",
       ...parts.slice(0, PARTS_IN_ROW).map(shown),
       parts.length > PARTS_IN_ROW ? "…" : ""));
   row.classList.toggle("broken", broken.has(item));
@@ -547,8 +574,13 @@ function showRun(number) {
   if (number) closeStep();
   byId("title").replaceChildren(element("bdi", "", number ? `Without: ${run.without}` : page.title));
   byId("alternative").hidden = !number;
-  for (const id of ["repeat", "why"]) byId(id)?.toggleAttribute("hidden", Boolean(number));
+  for (const id of ["repeat", "diagnosis"]) byId(id)?.toggleAttribute("hidden", Boolean(number));
   broken = new Set(run.steps.filter(([, kind]) => kind.endsWith("broken")).map(([row]) => row));
+  const lists = run.summary ? [["summary", "counterexample"]] : [];
+  lists.push(["all", "whole run"]);
+  if (run.steps.length >= MANY_STEPS) lists.push(["main", "faults, leaders, violations"]);
+  byId("choose-steps").replaceChildren(...lists.map(([value, text]) => new Option(text, value, false, value === chosenList)));
+  byId("choose-steps").hidden = lists.length < 2;
   cursor = run.start || endOf(run.focus);
   const slots = Object.keys(run.slots);
   byId("choose-slot").hidden = slots.length < 2;
@@ -664,17 +696,15 @@ function start(data) {
     showRun(0);
     byId(`without-${number}`)?.focus();
   };
-  for (const button of document.querySelectorAll("#why button")) {
-    button.onclick = () => {
-      reveal(Number(button.dataset.row));
-      if (button.dataset.step) goToStep(button.dataset.step);
-      else byId("run").scrollIntoView();
-    };
-  }
   byId("close").onclick = closeStep;
   addEventListener("hashchange", showAddress);
-  byId("only-main").onchange = () => { showSteps(); markSteps(); };
-  byId("choose-steps").hidden = page.runs[0].steps.length < MANY_STEPS;
+  byId("choose-steps").onchange = (event) => {
+    chosenList = event.target.value;
+    showSteps();
+    markSteps();
+  };
+  // Without a counterexample, the timeline is the best place to start.
+  if (!page.runs[0].summary) document.querySelector("main").before(byId("whole"));
   byId("whole").ontoggle = () => layOut();
   byId("legend").textContent =
     Object.entries(page.signs).filter(([sign]) => isLetter(sign)).map((one) => one.join(" ")).join(" · ");
@@ -687,6 +717,7 @@ function start(data) {
   addEventListener("beforeprint", () => layOut(items.length <= MANY_ROWS));
   addEventListener("afterprint", () => layOut());
   showRun(0);
+  if (run.summary) byId("steps").scrollTop = 0;
   if (/^#\d/.test(location.hash)) moveTo(Number(location.hash.slice(1)) || 0);
   showAddress();
   document.body.dataset.ready = "yes";

@@ -8,6 +8,7 @@ nothing that a protocol names can be taken for markup.
 import gc
 import re
 from base64 import b64encode
+from bisect import insort
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from gzip import compress
@@ -25,9 +26,11 @@ from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
+from paxos_des.report.explanation.moments import without_repeated_effects
 from paxos_des.report.explanation.watching import is_stalled
+from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
-from paxos_des.report.page.still import step_buttons, still_of
+from paxos_des.report.page.still import still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Decisions, Step, round_order
 from paxos_des.report.story.story import Story
@@ -104,7 +107,7 @@ def _page_and_still(
         is_same = outcome_of(story.run)[0] == outcome_of(run)[0]
         if told is None and (run.first_violation or is_stalled(run)):
             told = explanation_of(run, story if is_same else None)
-        document = _Encoder().document(title, run, story)
+        document = _Encoder().document(title, run, story, told)
         document["steps"] = opened_steps(run, story, told if is_same else None)
         document["style"] = _code_of("page.css")
         document["script"] = "".join(map(_code_of, ("page.js", "charts.js", "debugger.js")))
@@ -114,13 +117,13 @@ def _page_and_still(
             gc.enable()
     encoded = b64encode(compress(data, COMPRESSION, mtime=0)).decode()
     picture = picture_of(story.run, story.overview, told)
-    label = "To repeat the run before shrinking" if "--as-found" in command else "To repeat it"
+    label = "To replay the run before shrinking" if "--as-found" in command else "To replay it"
     parts = {
         "data": encoded,
         "loader": _code_of("loader.js"),
         "title": escape(title),
         "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
-        "why": step_buttons(told),
+        "diagnosis": escape(printable(" ".join(told.diagnosis))) if told else "",
         "picture": picture,
         "foot": escape(printable(told.foot[0])) if told else "",
     }
@@ -170,7 +173,9 @@ class _Encoder:
         self.voters: frozenset[NodeId] = frozenset()
         self.alternatives: dict[int, int] = {}
 
-    def document(self, title: str, run: Run, story: Story) -> dict[str, Any]:
+    def document(
+        self, title: str, run: Run, story: Story, told: Explanation | None
+    ) -> dict[str, Any]:
         others = dict(_alternatives(run, story))
         stories = [story, *others.values()]
         scenario = run.scenario
@@ -184,6 +189,11 @@ class _Encoder:
         view = view_of(scenario)
         self.alternatives = {override: number for number, override in enumerate(others, 1)}
         runs = [self._run(story, None)]
+        if told is not None and told.moments and told.story is story:
+            runs[0]["summary"] = self._summary(told, story)
+            if story.led:
+                rows_of_steps = (moment.row for moment in told.moments if moment.call)
+                runs[0]["led"] = deltas(sorted({*story.led, *rows_of_steps}))
         if outcome_of(story.run) != outcome_of(run):
             runs[0]["head"] = self.text((_NOT_REPRODUCIBLE,))
         for number, one in others.items():
@@ -252,6 +262,28 @@ class _Encoder:
         return [step.row, step.kind, self.text(step.text), step.slot,
                 self.alternatives.get(-1 if step.override is None else step.override)]  # fmt: skip
 
+    def _summary(self, told: Explanation, story: Story) -> list[list[Any]]:
+        """Return the steps that the terminal prints, as `_step` does, but with the number and the
+        highlighted lines of each. A violation gets its own item unless it happens in one of them.
+        """
+        violations = {step.row: step for step in story.steps if step.kind.endswith("broken")}
+        items: list[list[Any]] = []
+        for moment in without_repeated_effects(told.moments):
+            kind, number = ("call", moment.call.number) if moment.call else ("fault", 0)
+            if moment.call and violations.pop(moment.row, None):
+                kind = "call broken"
+            lines = []
+            for line in moment.lines():
+                (start, _), *parts = highlight(printable(line))
+                parts.insert(0, (start.lstrip(), ""))
+                lines.append([(with_unbreakable_values(text), style) for text, style in parts])
+            alternative = self.alternatives.get(-1 if moment.override is None else moment.override)
+            items.append([moment.row, kind, None, None, alternative, number, lines])
+        waiting = [step for step in story.steps if step.kind == "waiting"]
+        for step in (*violations.values(), *waiting):
+            insort(items, self._step(step), key=lambda item: item[0])
+        return items
+
     def _table(self, table: Decisions) -> dict[str, Any]:
         rounds = {cell[1] for cell in table.cells}
         columns = {cell[2] for cell in table.cells} | set(self.voters)
@@ -313,7 +345,7 @@ class _Encoder:
 
 
 _NOT_REPRODUCIBLE = (
-    "This run is not reproducible: it was repeated for this page, and went another way. "
+    "This run is not reproducible: it went differently when it was rerun for this report. "
     "`paxos-des run --twice` says why."
 )
 

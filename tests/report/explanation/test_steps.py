@@ -8,6 +8,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 from failures import DUEL, assert_explained
+from report.test_page import data_of
 from shell import ROOT, assert_refuses, in_process
 from stalls import NoResend
 
@@ -118,7 +119,8 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
     assert last_line == "inspect    explain(step=N)"
-    assert page_of(run).count("data-row") == len(shown["why"] + shown["faults"])
+    listed = [item for item in data_of(page_of(run))["runs"][0]["summary"] if item[2] is None]
+    assert len(listed) == len(shown["why"] + shown["faults"])
     for check, given in ((assert_safe, run), (assert_fixed, file)):
         with pytest.raises(AssertionError) as error:
             check(given)

@@ -1,0 +1,158 @@
+"""A counterexample lists effects as data, and attributes each to the right step."""
+
+import re
+from itertools import product
+from typing import NamedTuple
+
+import pytest
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.paxos import Acceptor
+from paxos_des.report.explanation.explain import explanation_of
+from paxos_des.report.explanation.tables import rounds_table
+from paxos_des.report.value_text import describe_data
+
+
+class Lease(NamedTuple):
+    holder: object
+    epoch: object
+    note: object
+
+
+def run_of(protocol, **keys):
+    usual = {"requests": 0, "stop_when": "horizon", "horizon": "1s", "delay": "1ms"}
+    return simulate(Scenario(protocol=protocol, **usual | keys), schedule=())
+
+
+def test_short_values_are_written_as_python_writes_them():
+    for first, second in product(("a", "1", "it's", 1, None, (), ("b",)), repeat=2):
+        value = Lease([first], {first: second}, {second})
+        assert describe_data(value) == repr(value)
+
+
+class Renews(Node):
+    def on_start(self):
+        self.lease = Lease("alice", 1, "unrelated")
+        self.set_timer("renew", 0.001)
+
+    def on_timer(self, _):
+        self.lease = self.lease._replace(epoch=2)
+        raise ValueError(self.lease.holder)
+
+
+def test_a_record_shows_the_fields_that_change_or_that_the_violation_mentions():
+    change = "lease: Lease(holder='alice', epoch=1, …) → Lease(holder='alice', epoch=2, …)"
+
+    assert f"  {change}\n" in run_of(Renews, nodes=1).explain()
+
+
+class Offer(NamedTuple):
+    value: str
+
+
+class TakesFirstOffer(Node):
+    def run(self):
+        self.send(self.name, Offer("first"))
+        self.send(self.name, Offer("second"))
+        offers = []
+        while len(offers) < 2:
+            offers.append((yield self.receive(Offer))[1])
+        self.learned(0, offers[0].value)
+        self.learned(0, "other")
+
+
+def test_a_message_held_in_a_local_variable_is_named_once(monkeypatch):
+    run = run_of(TakesFirstOffer, nodes=1)
+    assert "run's offers[0] = Offer(value='first')" in run.explain()
+    assert "reads " not in run.explain()
+
+    for limit in ("STEPS_MAX", "RANKED_MIN"):
+        monkeypatch.setattr(f"paxos_des.report.explanation.findings.{limit}", 1)
+    assert re.search(r"reads run's offers, changed in #\d on Offer\(value='first'", run.explain())
+
+
+class Counts(Node):
+    def on_start(self):
+        self.count = int(self.name == "node-3")
+        if self.name == "node-0":
+            self.heard = []
+            self.send(self.peers, Offer("count"))
+
+    def on_message(self, sender, message):
+        if self.name == "node-0":
+            self.heard.append(sender)
+            assert len(self.heard) < 3
+        else:
+            self.count += 1
+            self.send(sender, message)
+
+
+def test_only_identical_effects_are_abbreviated():
+    text = run_of(Counts, nodes=4).explain()
+
+    assert re.findall(r"(node-\d) ← .*\n +same effects as", text) == ["node-2"]
+    assert "count: 1 → 2" in text
+
+
+class Ticks(Node):
+    def on_start(self):
+        self.set_timer("tick", 0.1)
+
+    def on_timer(self, _):
+        self.set_timer("tick", 0.1)
+
+    def on_request(self, request):
+        pass
+
+
+def test_a_stall_counts_a_timer_only_once():
+    text = run_of(Ticks, nodes=1, requests=1, liveness_deadline="800ms").explain()
+
+    assert "tick fires  (repeats without progress)" in text
+    assert len(re.findall(r"\d+ times", text)) == 1
+
+
+class DeletesVoteLate(Acceptor):
+    def on_restart(self):
+        super().on_restart()
+        self.votes.pop(0, None)
+
+
+class DeletesPromiseLate(Acceptor):
+    def on_restart(self):
+        super().on_restart()
+        self.storage.pop("promised", None)
+
+
+class DeletesVoteEarly(Acceptor):
+    def on_restart(self):
+        self.votes.pop(0, None)
+        super().on_restart()
+
+
+PAXOS = {"acceptors": 3, "leaders": 1, "requests": 1, "disks": "on", "horizon": "90ms"}
+
+
+@pytest.mark.parametrize("fsync", ["0us", "1ms"])
+@pytest.mark.parametrize("kind", [DeletesVoteLate, DeletesPromiseLate, DeletesVoteEarly])
+def test_a_record_that_a_later_restart_misses_is_traced_to_its_deletion(kind, fsync):
+    faults = [{"at": at, "crash": "acceptor-0", "duration": "1ms"} for at in ("30ms", "60ms")]
+    run = run_of(kind, **PAXOS, faults=faults, fsync=fsync)
+    found = re.search(r"had already dropped (\S+) in #(\d+), at 31 ms", run.explain())
+
+    assert run.first_violation.check == "durability"
+    assert bool(found) == (run.first_violation.time_us > 60_000) == (kind is not DeletesVoteEarly)
+    assert not found or f"del {found[1]}" in run.explain(int(found[2]))
+
+
+class SendsEarly(Acceptor):
+    def send(self, to, message):
+        super().send(to, message, waits=False)
+
+
+@pytest.mark.parametrize(("kind", "cell"), [(SendsEarly, "vote sent"), ("multi-paxos", "promise")])
+def test_the_table_shows_a_vote_that_was_sent_but_is_not_durable(kind, cell):
+    faults = [{"at": "5500us", "crash": "acceptor-0"}]
+    run = run_of(kind, **PAXOS, faults=faults, fsync="1ms")
+
+    assert re.match(rf"\(1, 0\) +{cell} +client-0", rounds_table(explanation_of(run).story)[1])
