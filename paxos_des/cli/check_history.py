@@ -87,8 +87,8 @@ def check_history(
     first = value_key(history.semantics.initial).decode()
     count = f"{len(history.operations):,}" + f", {unknown:,} with unknown outcome" * bool(unknown)
     rows = [
-        ("model", model or f"{name}, judging by the operations (--model names another)"),
-        ("first value", first + (" (--initial sets another)" if initial is None else "")),
+        ("model", model or f"{name}, inferred from the operations (override with --model)"),
+        ("first value", first + (" (override with --initial)" if initial is None else "")),
         ("operations", count + (f"; {history.failed:,} more failed" if history.failed else "")),
         ("keys", f"{keys:,}, checked key by key" if keys > 1 else ""),
         ("reconfigurations", str(history.reconfigurations or "")),
@@ -111,7 +111,7 @@ def print_chart(chart: OperationsChart | None, svg: Path | None) -> None:
         print_diagram("".join(f"{line}\n" for line in chart.lines()))
     if svg is not None and chart is None:
         name = "The SVG" if is_standard_output(svg) else svg
-        print_text("", f"{name} is not written: there is no chart.")
+        print_text("", f"{name} was not written: there is no chart.")
     elif svg is not None and not is_standard_output(svg):
         print_text("", f"Saved {svg}.")
 
@@ -136,7 +136,7 @@ def _print_order(history: ClientHistory, order: Sequence[int]) -> None:
     )
     print_diagram("".join(f"{printable(row)}\n" for row in rows))
     if rest := len(history.operations) - len(order):
-        print_text(f"The order leaves out {pluralize(rest, 'operation')} with unknown outcome.")
+        print_text(f"The order omits {pluralize(rest, 'operation')} with unknown outcome.")
 
 
 def _explain(

@@ -89,25 +89,24 @@ class LazyCommand(click.Command):
         formatter.write_command("Example", self.example)
 
 
-_DASH = "With `-` as FILE, write it to standard output."
+_DASH = "Use `-` for standard output."
 _CHECKS = Option(
     ["--check", "checks"],
     multiple=True,
     metavar="NAME",
-    help="Run only this check, e.g. agreement; or safety, for those that every safe variant "
-    "passes. An exception in a node is always a violation. May be repeated.",
+    help="Run only this check, e.g. agreement. `safety` selects the checks that every safe "
+    "variant passes. An exception in a node is always a violation. May be repeated.",
 )
 _SVG = Option(
     ["--svg"],
     type=options.picture_file,
     metavar="FILE",
-    help="Save a picture of the run. If a check is violated, it shows the steps that lead there. "
-    + _DASH,
+    help="Save a sequence diagram of the run, or of the steps that lead to its violation. " + _DASH,
 )
 
 RUN = LazyCommand(
     "run",
-    "Simulate a scenario once, and check the run.",
+    "Simulate a scenario once and check the run.",
     [
         options.files(str(options.SCENARIO.help), "[SCENARIO]...", "scenario"),
         Option(
@@ -125,7 +124,7 @@ RUN = LazyCommand(
         Option(
             ["--strategy"],
             metavar="NAME",
-            help="Repeat the run that `fuzz --strategy NAME` makes for --seed.",
+            help="Reproduce the run that `fuzz --strategy NAME` generates for --seed.",
         ),
         Option(
             ["--first-seed"],
@@ -140,27 +139,27 @@ RUN = LazyCommand(
         Option(
             ["--twice"],
             is_flag=True,
-            help="Check that the protocol is deterministic: repeat the run in other processes, "
-            "and show the first event that differs.",
+            help="Check that the protocol is deterministic: rerun it in fresh processes and show "
+            "the first event that differs.",
         ),
         Option(
             ["--save"],
             type=options.real_file,
             metavar="FILE",
-            help="If the run violates a check, save it as a failure for `replay`, `show` and "
+            help="If the run violates a check, save a failure file for `replay`, `show` and "
             "`shrink`.",
         ),
         Option(
             ["--trace"],
             type=options.output_file,
             metavar="FILE",
-            help=f"Save the trace, which has all events of the run, as JSON Lines. {_DASH}",
+            help=f"Save the full event trace as JSON Lines. {_DASH}",
         ),
         Option(
             ["--html"],
             type=options.page_file,
             metavar="FILE",
-            help=f"Save a web page that explains the run. {_DASH}",
+            help=f"Save an HTML report of the run. {_DASH}",
         ),
         _SVG,
         PLUGIN,
@@ -171,21 +170,18 @@ RUN = LazyCommand(
 _DASK = Option(
     ["--dask"],
     metavar="ADDRESS",
-    help="Run on the Dask cluster whose scheduler has this address, e.g. tcp://host:8786. `local` "
-    "starts a cluster of --jobs processes on this machine.",
+    help="Run on the Dask scheduler at this address, e.g. tcp://host:8786. `local` starts a "
+    "cluster of --jobs processes on this machine.",
 )
-_SEEDS = (
-    "Try one schedule for each seed from A up to, but not including, B. `100` means 0:100.  "
-    "[default: 0:1000]"
-)
+_SEEDS = "Half-open range of seeds, one per schedule. `100` means 0:100.  [default: 0:1000]"
 _FUZZ_OUT = (
-    "Save each failure in this folder, with a web page and a regression test. If the search is "
-    "interrupted, the same command continues it."
+    "Save each counterexample in this directory, with an HTML report and a regression test. Rerun "
+    "the command to resume an interrupted search."
 )
 FUZZ = LazyCommand(
     "fuzz",
-    "Search for bugs with many random schedules. A schedule says when each message arrives, "
-    "and which faults occur. Each distinct failure is shrunk to a small one, and explained.",
+    "Search for bugs with many random schedules. A schedule determines when each message arrives "
+    "and which faults occur. Each distinct bug is shrunk to a small counterexample.",
     [
         options.SEARCHED_SCENARIO,
         Option(["--seeds"], type=options.seeds, metavar="A:B", help=_SEEDS),
@@ -193,16 +189,16 @@ FUZZ = LazyCommand(
             ["--max-seconds"],
             type=options.seconds,
             metavar="S",
-            help="Stop after S seconds. Without --seeds, go on until then.",
+            help="Stop after S seconds. Without --seeds, keep searching until then.",
         ),
         PROTOCOL,
         Option(
             ["--strategy"],
             default="coverage-guided",
             metavar="NAME",
-            help="How to pick schedules: coverage-guided builds on runs that did something new, "
-            "random-delays makes the runs of `run --seed`, and pct orders events by random "
-            "priorities.",
+            help="How to pick schedules: coverage-guided builds on runs that reached new states, "
+            "random-delays produces the same runs as `run --seed`, and pct (probabilistic "
+            "concurrency testing) orders events by random priorities.",
         ),
         _CHECKS,
         SETTINGS,
@@ -213,7 +209,7 @@ FUZZ = LazyCommand(
             ["--max-failures"],
             type=options.count,
             metavar="K",
-            help="Stop after K distinct failures.",
+            help="Stop after K distinct bugs.",
         ),
         Option(
             ["-x", "exits_first"],
@@ -226,12 +222,12 @@ FUZZ = LazyCommand(
             help="For CI: also exit with 1 if a schedule is stuck or an advisory run is violated, "
             "and otherwise with 3 if one of your handlers or declared checks never ran.",
         ),
-        Option(["--no-shrink"], is_flag=True, help="Do not shrink the failures."),
+        Option(["--no-shrink"], is_flag=True, help="Do not shrink counterexamples."),
         Option(
             ["--token"],
             is_flag=True,
-            help="Also print each failure as a token: one long word that `replay` takes in place "
-            "of a file.",
+            help="Also print each counterexample as a token, a string that `replay` accepts "
+            "instead of a file.",
         ),
         PLUGIN,
     ],
@@ -240,7 +236,8 @@ FUZZ = LazyCommand(
 
 EXPLORE = LazyCommand(
     "explore",
-    "Try every schedule of a small cluster.",
+    "Model-check a small cluster exhaustively, within bounds. By default, the schedules contain "
+    "no crashes, timeouts or duplicates.",
     [
         options.SCENARIO,
         PROTOCOL,
@@ -262,7 +259,7 @@ EXPLORE = LazyCommand(
         Option(
             ["--full"],
             is_flag=True,
-            help="Also visit the states that are skipped because they cannot change the result.",
+            help="Disable state-space reductions, which skip states that cannot change the result.",
         ),
         Option(
             ["--max-seconds"],
@@ -276,13 +273,13 @@ EXPLORE = LazyCommand(
             type=options.count,
             default="4096",
             metavar="MIB",
-            help="Stop when the search takes this many MiB of memory.",
+            help="Stop when the search uses this many MiB of memory.",
         ),
         Option(
             ["--out"],
             type=options.folder,
             metavar="DIR",
-            help="If a check is violated, save the failure in this folder.",
+            help="If a check is violated, save the counterexample in this directory.",
         ),
         PLUGIN,
     ],
@@ -294,34 +291,34 @@ _WHAT_IF = (
         ["--seed"],
         type=options.integer_option,
         metavar="N",
-        help="Take a scenario in place of FILE, and run it with this seed.",
+        help="Treat FILE as a scenario and run it with this seed.",
     ),
-    Option(["--as-found"], is_flag=True, help="Repeat the run as it was before shrinking."),
+    Option(["--as-found"], is_flag=True, help="Replay the original, unshrunk run."),
     Option(
         ["--exact"],
         is_flag=True,
-        help="Make only the run that the file describes. Without this, `replay` also tries similar "
-        "runs if that one passes.",
+        help="Replay only the saved run. By default, `replay` also tries similar runs if that one "
+        "passes.",
     ),
     Option(
         ["--without"],
         type=options.count,
         multiple=True,
         metavar="N",
-        help="Like --exact, but leave out override N. An override is one delay, loss or fault of "
-        "the schedule; `show --all` numbers them. May be repeated.",
+        help="Like --exact, but omit override N. An override is one injected delay, drop or "
+        "fault; `show --all` numbers them. May be repeated.",
     ),
     PROTOCOL,
     SETTINGS,
 )
 _FAILURE = (
-    "A failure: its JSON file or its folder, a built-in bug (`mutants` lists them), or a token "
-    "that starts with px1-."
+    "A failure file or its directory, a built-in bug (`mutants` lists them), or a token that "
+    "starts with px1-."
 )
 REPLAY = LazyCommand(
     "replay",
-    "Run a saved failure again, with the code as it is now. The exit code is 1 if the same check "
-    "is violated again, 0 if the failure no longer occurs, and 3 if that cannot be told.",
+    "Replay a saved counterexample against the current code. The exit code is 1 if the same check "
+    "is violated again, 0 if the failure no longer occurs, and 3 if the result is inconclusive.",
     [
         options.files(f"{_FAILURE} Several may be given."),
         *_WHAT_IF,
@@ -329,12 +326,12 @@ REPLAY = LazyCommand(
             ["--compare"],
             is_flag=True,
             help="Find a similar run that passes, and draw both runs from the point where they "
-            "differ.",
+            "diverge.",
         ),
         Option(
             ["--bisect"],
             is_flag=True,
-            help="For `git bisect run`: exit with 125 in place of 2 or 3, so that git skips the "
+            help="For `git bisect run`: exit with 125 instead of 2 or 3, so that git skips the "
             "commit.",
         ),
         PLUGIN,
@@ -343,10 +340,10 @@ REPLAY = LazyCommand(
     example="paxos-des replay ignores-accepted-values",
 )
 
-_SHRINK_OUT = "File for the result. By default the input file is replaced."
+_SHRINK_OUT = "Output file. By default, the input file is replaced."
 SHRINK = LazyCommand(
     "shrink",
-    "Make a failure smaller, and write a regression test for it.",
+    "Minimise a counterexample and write a regression test for it.",
     [
         options.files(_FAILURE, "FILE"),
         Option(["--out"], type=options.real_file, metavar="FILE", help=_SHRINK_OUT),
@@ -364,14 +361,14 @@ SHRINK = LazyCommand(
 
 SHOW = LazyCommand(
     "show",
-    "Explain a failure or a trace as text, a diagram or a web page.",
+    "Explain a counterexample or trace as text, a diagram or HTML.",
     [
-        options.files(f"{_FAILURE} Or a trace from `run --trace`.", "FILE"),
+        options.files(f"{_FAILURE} A trace from `run --trace` also works.", "FILE"),
         *_WHAT_IF,
         Option(
             ["--default-schedule"],
             is_flag=True,
-            help="Take a scenario in place of FILE, and run it as `run --default-schedule` does.",
+            help="Treat FILE as a scenario and run it as `run --default-schedule` does.",
         ),
         Option(
             ["--step"],
@@ -384,24 +381,24 @@ SHOW = LazyCommand(
         Option(
             ["--all", "is_whole"],
             is_flag=True,
-            help="Also print the whole schedule, and a diagram of the messages. With --node, print "
-            "that node's part of the diagram. With --step, also print the lines that do not run, "
-            "and shorten nothing.",
+            help="Also print the whole schedule, and a diagram of the messages. With --node, "
+            "print that node's part of the diagram. With --step, also print the lines that do not "
+            "run, and do not abbreviate values.",
         ),
         Option(["--mermaid", "form"], flag_value="mermaid", help="Print a Mermaid diagram."),
         Option(
-            ["--shiviz", "form"], flag_value="shiviz", help="Print a log for the viewer ShiViz."
+            ["--shiviz", "form"], flag_value="shiviz", help="Print a log for the ShiViz viewer."
         ),
         Option(
             ["--perfetto", "form"],
             flag_value="perfetto",
-            help="Print a trace for the viewer Perfetto.",
+            help="Print a trace for the Perfetto viewer.",
         ),
         Option(
             ["--html"],
             type=options.page_file,
             metavar="FILE",
-            help=f"Save a web page that explains the run, and print no explanation. {_DASH}",
+            help=f"Save an HTML report instead of printing the explanation. {_DASH}",
         ),
         _SVG,
         PLUGIN,
@@ -410,24 +407,25 @@ SHOW = LazyCommand(
     example="paxos-des show ignores-accepted-values --html bug.html",
 )
 
-_TLA = "Also write the trace to this folder as input for TLC, the model checker of TLA+."
+_TLA = "Also write the trace to this directory as input for TLC, the TLA+ model checker."
 _MODEL = (
-    "The object that the clients of a history use: register, kv, list, mutex, or your own model as "
+    "Sequential model for a client history: register, kv, list, mutex, or a custom model as "
     "file.py:function. By default, it is inferred from the operations."
 )
-_INITIAL = "First value of the register, of each key, or of your model's state, in JSON or EDN."
+_INITIAL = "Initial value of the register, of each key, or of your model's state, in JSON or EDN."
 _TIMED_OUT = (
-    "Whether an operation can still take effect after its client has given up: yes with `pending`, "
-    "no with `ended`. The default is `pending`; a trace has the setting of its scenario."
+    "Whether an operation can still take effect after its client has given up: yes with "
+    "`pending`, no with `ended`. The default is `pending`; a trace uses its scenario's setting."
 )
 CHECK = LazyCommand(
     "check",
-    "Check a saved trace or a client history. A trace gets the checks of its run again. A client "
-    "history lists operations with their results, and is checked for linearizability.",
+    "Check a saved trace or a client history. A trace is rechecked with the checks of its "
+    "original run. A client history lists operations with their results, and is checked for "
+    "linearizability.",
     [
         options.files(
-            "Traces from `run --trace`, client histories (a Jepsen log, EDN or JSON), or folders "
-            "of them."
+            "Traces from `run --trace`, client histories (a Jepsen log, EDN or JSON), or "
+            "directories of them."
         ),
         Option(["--model"], metavar="NAME", help=_MODEL),
         Option(["--initial"], metavar="VALUE", help=_INITIAL),
@@ -435,8 +433,8 @@ CHECK = LazyCommand(
         Option(
             ["--per-key"],
             is_flag=True,
-            help="Check each key separately. Use this only with a model of your own in which no "
-            "key affects another.",
+            help="Check each key separately. Use this only with a custom model whose keys are "
+            "independent.",
         ),
         Option(
             ["--order"],
@@ -448,8 +446,8 @@ CHECK = LazyCommand(
             ["--svg"],
             type=options.picture_file,
             metavar="FILE",
-            help="Save a chart of the operations that violate linearizability, or of a valid order "
-            f"of a history. {_DASH}",
+            help="Save a chart of the operations that violate linearizability, or of a valid "
+            f"linearization. {_DASH}",
         ),
         options.TRUST,
     ],
@@ -459,7 +457,7 @@ CHECK = LazyCommand(
 _names = options.complete(options.MUTANTS, files=False)
 MUTANTS = LazyCommand(
     "mutants",
-    "List the built-in bugs, or explain one. Each is a mutant: Paxos with one known mistake.",
+    "List the built-in bugs, or explain one. Each is a deliberately broken variant of Paxos.",
     [
         Argument(["name"], required=False, shell_complete=_names, help="Name of the bug."),
         PLUGIN,
@@ -473,8 +471,8 @@ SCENARIOS = LazyCommand(
 
 SWEEP = LazyCommand(
     "sweep",
-    "Measure availability and latency while settings vary. Each combination of the values of "
-    "--vary is run with several seeds, and gets one row of a table.",
+    "Measure availability and latency across a parameter sweep. Each combination of --vary values "
+    "is run with several seeds and produces one table row.",
     [
         Argument(
             ["plan"],
@@ -488,16 +486,15 @@ SWEEP = LazyCommand(
             ["--vary"],
             multiple=True,
             metavar="KEY=VALUES",
-            help="A setting of the scenario and its values, e.g. acceptors=3,5,7, or "
-            "failed_acceptors=0:4 for 0 to 3. A dot names a part of a setting, as in "
-            "faults.duration. May be repeated.",
+            help="A scenario key and its values, e.g. acceptors=3,5,7, or failed_acceptors=0:4 "
+            "for 0 to 3. Use a dot for a nested key, as in faults.duration. May be repeated.",
         ),
         Option(
             ["--out"],
             type=options.folder,
             metavar="DIR",
-            help="Save the results of all runs in this folder. If the sweep is interrupted, the "
-            "same command continues it.",
+            help="Save the results of all runs in this directory. Rerun the command to resume an "
+            "interrupted sweep.",
         ),
         Option(
             ["--csv"],
@@ -508,8 +505,8 @@ SWEEP = LazyCommand(
         Option(
             ["--plot"],
             is_flag=True,
-            help="Save a figure of availability and latency. The name of a .png, .svg or .pdf file "
-            "may follow.",
+            help="Plot availability and latency. Optionally followed by a .png, .svg or .pdf file "
+            "name.",
         ),
         Option(["--plot-file"], type=options.real_file, hidden=True),
         Option(["--scenario"], metavar="NAME", help="Scenario to vary, instead of PLAN."),
@@ -519,7 +516,7 @@ SWEEP = LazyCommand(
             ["--replications"],
             type=options.count,
             metavar="N",
-            help="Number of runs of each combination.  [default: 50, or the plan's]",
+            help="Number of runs per combination.  [default: 50, or the plan's]",
         ),
         Option(["--quick"], is_flag=True, help="Run each combination only twice."),
         Option(
@@ -532,7 +529,7 @@ SWEEP = LazyCommand(
             ["--seeds"],
             type=options.seeds,
             metavar="A:B",
-            help="Run each combination with the seeds from A up to, but not including, B.",
+            help="Half-open range of seeds for each combination, e.g. 0:50.",
         ),
         Option(
             ["--warm-up"],
@@ -543,7 +540,7 @@ SWEEP = LazyCommand(
         Option(
             ["--deadline"],
             metavar="TIME",
-            help="Availability is the share of requests that are answered within this time.  "
+            help="Availability is the fraction of requests that complete within this time.  "
             "[default: 1s]",
         ),
         JOBS,
@@ -574,10 +571,10 @@ class Group(click.Group):
 PROGRAM = Group(
     "paxos-des",
     help="Simulate Paxos or your own consensus protocol, find its bugs, and measure it.\n\n"
-    "A scenario describes the nodes, their network and their faults. With a seed, it gives one "
-    "run, which is the same each time. A run that violates a check, such as agreement, is a "
-    "failure.\n\n"
-    "Exit codes: 0 ok, 1 a check is violated, 2 wrong input, 3 a check could not decide.",
+    "A scenario describes the nodes, their network and their faults. Every run is reproducible "
+    "from its scenario and seed. A run that violates a check, such as agreement, is a "
+    "counterexample, and can be saved as a failure file.\n\n"
+    "Exit codes: 0 ok, 1 a check is violated, 2 invalid input, 3 unknown (inconclusive).",
     commands=[RUN, FUZZ, EXPLORE, REPLAY, SHRINK, SHOW, CHECK, MUTANTS, SCENARIOS, SWEEP],
     no_args_is_help=False,
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
@@ -641,7 +638,9 @@ def _option_advice(name: str, command: click.Command) -> str:
     if setting and "--set" in known:
         return f"{typo}: use --set '{setting}'" + ", or --vary" * ("--vary" in known)
     if name == "--plot":  # that of `sweep` draws no run
-        return ": use --svg FILE" if "--svg" in known else ": `show --svg FILE` draws a failure"
+        return (
+            ": use --svg FILE" if "--svg" in known else ": `show --svg FILE` draws a counterexample"
+        )
     has = [at for at, one in PROGRAM.commands.items() if any(name in it.opts for it in one.params)]
     others = f"; it belongs to {', '.join(has)}" if has else ""
-    return typo + others + ("" if typo else f"; {command.name} has {', '.join(known)}")
+    return typo + others + ("" if typo else f"; {command.name} accepts {', '.join(known)}")

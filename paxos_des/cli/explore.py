@@ -73,7 +73,7 @@ def explore(
             print_text(f"To see how it happens, open {page} in a browser.")
         print_command("To replay it", replay_as_found(failure, file))
     elif found.failure is not None:
-        print_text("To save this failure with a web page that explains it, add --out DIR.")
+        print_text("To save this counterexample with an HTML report, add --out DIR.")
     elif found.verdict == "violated":
-        print_text("The simulator could not repeat these events, so there is no failure file.")
+        print_text("The simulator could not reproduce these events, so there is no failure file.")
     return EXIT_CODES[found.verdict]

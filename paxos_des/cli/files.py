@@ -97,7 +97,7 @@ def command_of_fuzzed_seed(
 
 def print_run_of_fuzz(command: str | None) -> None:
     if command is not None:
-        title = "`fuzz` varies the scenario for each seed. To get its run of this seed"
+        title = "`fuzz` varies the scenario for each seed. To reproduce its run for this seed"
         print_command(title, command, apart=True)
 
 
@@ -260,7 +260,7 @@ def page_beside(failure: Failure, path: Path, told: "Explanation | None" = None)
 def print_late_page(path: Path, protocol: str) -> None:
     """Say how to get the page of a saved failure for which `--max-seconds` has left no time."""
     command = file_command("show", path, protocol, "--html", path_word(path.with_suffix(".html")))
-    print_command("The time was up before its page was written. To write it", command)
+    print_command("Time ran out before the HTML report was written. To write it", command)
 
 
 def regression_test(failure: Failure, file_name: str) -> str:

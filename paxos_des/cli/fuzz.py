@@ -78,8 +78,8 @@ _MEANT_TO_WAIT = (
     'nodes_needed = "all", or the number of nodes that it needs.'
 )
 _TAKES_NO_REQUESTS = (
-    "No process that clients ask receives a Request. To test the protocol without clients, add "
-    "--set requests=0."
+    "No process that clients contact receives a Request. To test the protocol without clients, "
+    "add --set requests=0."
 )
 _DECLARE_SIZES = (
     "This affects the exit code only with --strict, because the protocol might support only three "
@@ -90,9 +90,9 @@ _OVERRIDE = "an override is one injected delay, drop or fault"
 _TO_EXPLAIN = "To shrink and explain the first schedule that was"
 _UNTESTED_MAX = 3
 _ENDS = {
-    "max-seconds": "the time of --max-seconds is up",
+    "max-seconds": "--max-seconds expired",
     "interrupted": "it was interrupted",
-    "runaway": "the last schedule did not end by itself, and each such run takes seconds",
+    "runaway": "the last schedule did not terminate, and each such run takes seconds",
     "gap": "in the last schedule: {gap}",
 }
 
@@ -343,7 +343,7 @@ def _print_advice(report: FuzzReport, words: Sequence[str]) -> None:
 def _print_save_command(report: FuzzReport, words: Sequence[str]) -> None:
     command = command_for_bugs(report, words, "--out", new_folder())
     which = "it" if len(report.bugs) == 1 else "each"
-    print_command(f"To save {which} with a web page and a regression test", command, apart=True)
+    print_command(f"To save {which} with an HTML report and a regression test", command, apart=True)
 
 
 def _command(bug: Bug, report: FuzzReport, words: Sequence[str]) -> str:
@@ -396,7 +396,7 @@ def _coverage(report: FuzzReport) -> Iterator[Row]:
         advice = f"; to check that, add {options}" if options else ""
         yield "unanswered", f"requests in {runs}{advice}"
     if report.is_drawn:
-        yield "varied", "the size, settings and faults of the cluster, except for what you have set"
+        yield "varied", "cluster size, settings and faults, except for the keys that you set"
     elif report.varied:
         yield "varied", ", ".join(report.varied)
     if report.never_ran:
@@ -421,7 +421,7 @@ def _results(report: FuzzReport) -> Iterator[Row]:
     if report.not_shrunk:
         counts = report.not_shrunk.items()
         left = ", ".join(
-            f"{pluralize(count, 'further failure')} of {name}" for name, count in counts
+            f"{pluralize(count, 'additional failure')} of {name}" for name, count in counts
         )
         end = ", or the search had ended" if report.ended in _ENDS else ""
         why = f"the earlier failures all looked like the same bug{end}"
@@ -463,7 +463,7 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
         if is_asked or (check == "liveness" and has_deadline):
             why = why_skipped(check, scenario, is_timed=report.strategy == "random-delays")
             if report.is_default and check in deadline_checks(scenario) and is_partial:
-                why = "this search checks deadlines only in a share of its schedules"
+                why = "this search checks deadlines in only some of its schedules"
             yield "not checked", f"{check} in {pluralize(count, 'schedule')}: {why}"
         elif count == report.schedules:
             others.append(check)

@@ -49,10 +49,12 @@ def _write_page(mutant: Mutant) -> None:
     print_page(f"{inspect.getsource(mutant.replacement)}\n")
     plugin = plugin_options(mutant.name)
     if schedule_path(mutant.name).is_file():
-        print_command("To see its saved failure", shell_command("show", mutant.name, *plugin))
+        print_command(
+            "To see its saved counterexample", shell_command("show", mutant.name, *plugin)
+        )
     search = ("--check", mutant.check, "--seeds", "0:10000", "--max-failures", "1")
     command = shell_command("fuzz", mutant.name, *search, "--out", new_folder(), *plugin)
-    print_command("To search for a failure", command)
+    print_command("To search for a counterexample", command)
 
 
 def _document(mutant: Mutant) -> dict[str, object]:

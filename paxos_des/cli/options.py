@@ -75,7 +75,9 @@ def seeds(text: str) -> range:
 def output_name(text: str) -> str:
     """Return the name of an output file, or `-` for standard output."""
     if text != STANDARD_OUTPUT and STANDARD_OUTPUT in Path(text).parts:
-        message = f"expected a path without a file or folder named '-', got {describe_input(text)}"
+        message = (
+            f"expected a path without a file or directory named '-', got {describe_input(text)}"
+        )
         raise ValueError(message)
     return text
 
@@ -98,9 +100,9 @@ def folder(text: str) -> Path:
     except (OSError, ValueError):  # reported when the folder is used
         is_valid = True
     if not is_valid:
-        message = f"expected a folder, got {describe_input(text) if not text else 'a file'}"
+        message = f"expected a directory, got {describe_input(text) if not text else 'a file'}"
         raise ValueError(message)
-    return real_file(text, "folder")
+    return real_file(text, "directory")
 
 
 def matches(text: str) -> list[str]:
@@ -173,42 +175,43 @@ def _scenario(default: str) -> Argument:
         required=False,
         type=expand_pattern,
         shell_complete=complete(SCENARIOS, MUTANTS),
-        help="A TOML file, a built-in scenario or a built-in bug. The commands `scenarios` and "
-        f"`mutants` list those. A Python file is short for --protocol. {default}",
+        help="A TOML file, a built-in scenario or a built-in bug. The `scenarios` and `mutants` "
+        f"commands list the built-in ones. A Python file is short for --protocol. {default}",
     )
 
 
-SCENARIO = _scenario("The default is `2009`, or `own` if the protocol is your own.")
+SCENARIO = _scenario("The default is `2009`, or `own` for a custom protocol.")
 SEARCHED_SCENARIO = _scenario(
-    "Without one, many random scenarios are tried; if the protocol is your own, variations of "
+    "By default, Paxos is tested with random scenarios, and a custom protocol with variations of "
     "`own` and `lasting`."
 )
 JSON = Option(["--json", "as_json"], is_flag=True, help="Print the result as JSON.")
-JOBS = Option(["--jobs"], type=count, metavar="N", help="Number of processes.  [default: all CPUs]")
+JOBS = Option(
+    ["--jobs"], type=count, metavar="N", help="Number of parallel processes.  [default: all CPUs]"
+)
 PROTOCOL = Option(
     ["--protocol"],
     metavar="NAME",
     shell_complete=complete(MUTANTS, files=False),
-    help="Run this protocol: multi-paxos, a built-in bug, or your own as file.py. If the file has "
-    "several classes, name one as file.py:Class, or one for each kind of node as "
-    "GROUP=file.py:Class, with commas between them.",
+    help="Run this protocol: multi-paxos, a built-in bug, or your own as file.py. If the file "
+    "defines several classes, name one as file.py:Class, or one for each kind of node as "
+    "GROUP=file.py:Class, separated by commas.",
 )
 SETTINGS = Option(
     ["--set", "settings"],
     multiple=True,
     metavar="KEY=VALUE",
-    help="Change a setting of the scenario; e.g. drop=0.2 loses 20% of messages. May be repeated.",
+    help="Set a scenario key, e.g. drop=0.2 for 20% message loss. May be repeated.",
 )
 TRUST = Option(
     ["--trust"],
     is_flag=True,
     help="Import the protocol that the file names, even if its code is outside your project. "
-    "This runs that code.",
+    "Importing executes that code.",
 )
 PLUGIN = Option(
     ["--plugin", "plugins"],
     multiple=True,
     metavar="MODULE",
-    help="First import this module, which gives protocols their names with `register`. May be "
-    "repeated.",
+    help="Import this module first, so that it can `register` protocols by name. May be repeated.",
 )

@@ -57,7 +57,7 @@ def replay(
     what_if = WhatIf(**options)
     if file is None:  # with --seed
         if compare:
-            message = "--compare is for a failure: leave out --seed"
+            message = "--compare is for a failure file: omit --seed"
             raise InputError(message)
         keys = {key: options[key] for key in ("seed", "settings", "protocol")}
         return run_scenario(scenario=scenario, as_json=as_json, **keys)
@@ -86,7 +86,7 @@ def replay(
             for number, step in enumerate(_next_steps(file, replayed, what_if, notes)):
                 print_command(*step, apart=number == 0)
         elif command := replayed.stuck.command:
-            print_command("To see what the nodes wait for", command, apart=True)
+            print_command("To see what the nodes are waiting for", command, apart=True)
         if picture is not None:
             print_text("")
             print_diagram(picture)
@@ -204,7 +204,7 @@ def _steps_for_same_bug(
     if SHRINKING in failure.found and not what_if.words:
         yield "Shrinking was cut short. To finish it", file_command("shrink", path, protocol)
     if not (what_if.words or "as found" in dict(notes)) and shell_commands.as_found(failure):
-        yield "To repeat the run before shrinking", replay_as_found(failure, path)
+        yield "To replay the unshrunk run", replay_as_found(failure, path)
     may_depart = failure.check in CLASSIC and failure.scenario.definition.has_own_roles
     if may_depart and judge_by_safety(failure) is None:
         search = _search_command(failure, "--check", SAFETY)
@@ -231,7 +231,7 @@ def _changes(replayed: Replayed) -> list[Row]:
     if changed := replayed.changed:
         return [("changed", "; ".join(changed))]
     if changed is not None:
-        return [("changed", "neither Python nor any code whose version the failure has recorded")]
+        return [("changed", "neither Python nor any code whose version the failure file records")]
     if replayed.verdict == "violated" and replayed.similar is None:
-        return [("changed", "not known: the failure does not record the versions of its code")]
+        return [("changed", "not known: the failure file records no code versions")]
     return []

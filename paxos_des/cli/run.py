@@ -176,18 +176,18 @@ def _schedule_words(seeds: range, strategy: str | None, *, is_default: bool) -> 
 def _print_next_step(done: Run, file: Path | None, again: str, shrink: str | None) -> None:
     """`again` repeats the run. `shrink` finds it in a search, unless it is the default schedule."""
     if done.verdict != "violated":
-        print_text("", f"{file} is not written, because this run violates no check.")
-        print_command("To repeat this run", again)
+        print_text("", f"{file} was not written, because this run violates no check.")
+        print_command("To reproduce this run", again)
     elif file is not None:
         protocol = protocol_for(file.resolve().parent, done.scenario.protocol)
-        print_text("", f"Saved this failure as {file}.")
+        print_text("", f"Saved this counterexample as {file}.")
         print_command("To see how it happens", file_command("show", file, protocol))
         print_command("To shrink it", file_command("shrink", file, protocol))
     elif shrink is not None:
-        print_command("To save and shrink this failure", shrink, apart=True)
+        print_command("To save and shrink this counterexample", shrink, apart=True)
     else:
         name = free_name("failure", ".json")
-        print_command("To save this failure", f"{again} --save {name}.json", apart=True)
+        print_command("To save this counterexample", f"{again} --save {name}.json", apart=True)
 
 
 @contextmanager
@@ -221,7 +221,7 @@ def _difference(done: Run, wanted: _Wanted, *, twice: bool) -> Difference | str 
             return found
     if done.verdict == "ok" != wanted.verdict:
         return (
-            f"the run was {wanted.verdict} in the search, but is ok when its schedule is repeated"
+            f"the run was {wanted.verdict} in the search, but is ok when its schedule is replayed"
         )
     return None
 
@@ -325,7 +325,7 @@ def _why_unanswered(done: Run) -> str:
     scenario = done.scenario
     awaits_slots = summary_of(scenario).awaited(scenario) == "slot"
     if done.finished and awaits_slots and scenario.stop_when == "learned":
-        return "; this scenario ends when every slot is learned, and does not wait for answers"
+        return "; this scenario ends when every slot is learned, and does not wait for responses"
     return ""
 
 
@@ -361,7 +361,7 @@ def _histories(done: Run) -> Iterator[Row]:
         yield (
             name,
             f"learned {pluralize(history.length, 'value')}, hash {history.hash[:16]}"
-            + (f", and {after_gap:,} more after a slot that it lacks" if after_gap else "")
+            + (f", and {after_gap:,} more after a gap" if after_gap else "")
             + (", the same as all others" if are_equal else "")
             + ("" if state == "up" else f"; {state} at the end"),
         )
@@ -382,7 +382,7 @@ def _faults(done: Run) -> Iterator[Row]:
     if faults is None:
         return
     amount = "no more" if faults.bounded else "possibly more"
-    limit = f"{amount} than the protocol has to survive"
+    limit = f"{amount} than the protocol must tolerate"
     some = "some of " if done.scenario.definition.fault_mix.swarms and len(faults.kinds) > 1 else ""
     yield "faults", f"{some}{', '.join(faults.kinds) or 'none'}; {limit}"
     injected = Counter(faults.happened) + Counter(faults.from_schedule)
@@ -406,7 +406,7 @@ def _end(done: Run) -> str:
         if done.scenario.definition.declared.eventually and done.scenario.liveness_deadline_us:
             rest += ", and the `eventually` checks had a verdict"
         return f"{at}, when every {what} was {done.scenario.stop_when}{rest}"
-    return f"{at}, at the horizon (the time limit of the scenario)"
+    return f"{at}, at the horizon (the simulated-time limit)"
 
 
 def _document(done: Run, wall_s: float) -> dict[str, object]:

@@ -45,8 +45,8 @@ class RunProgress:
         if (used := _peak_memory_bytes()) >= self._warn_at_bytes:
             self._warn_at_bytes = 2 * used
             self._tell(
-                f"warning: the run has taken {used / 1e9:.1f} GB of memory so far; "
-                "fewer requests or a shorter horizon take less"
+                f"warning: the run has taken {used / 1e9:.1f} GB of memory so far; to "
+                "reduce that, use fewer requests or a shorter horizon"
             )
 
 

@@ -20,7 +20,7 @@ def scenarios(*, as_json: bool) -> int:
     for name in summaries:
         if nemesis := Scenario.named(name).nemesis:
             kinds = "all" if isinstance(nemesis.kinds, str) else ", ".join(nemesis.kinds)
-            summaries[name] += f"; kinds of fault: {kinds}"
+            summaries[name] += f"; fault types: {kinds}"
     if as_json:
         print_json(summaries)
     else:

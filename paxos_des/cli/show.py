@@ -102,7 +102,7 @@ def show(  # noqa: PLR0913 - one for each option
     _refuse_changed_trace(file, what_if)
     if html is not None or svg is not None:
         if form is not None:
-            warn_about_input(f"--{form} has no effect: --html and --svg save a file in its place")
+            warn_about_input(f"--{form} has no effect: --html and --svg save a file instead")
         _save(run or file, html, svg, what_if, trust=trust)
         _print_saved(file, html, svg, as_json=as_json)
         return 0
@@ -150,7 +150,7 @@ def _run_of_scenario(name: str | None, what_if: WhatIf) -> tuple[Run, list[str]]
     """Return the run of a seed or of the default schedule, and the arguments that name it."""
     if what_if.as_found or what_if.exact or what_if.without:
         message = (
-            "--as-found, --exact and --without are for a failure: leave out --default-schedule"
+            "--as-found, --exact and --without are for a failure file: omit --default-schedule"
         )
         raise InputError(message)
     given = scenario_of(name, what_if.settings, what_if.protocol)
@@ -197,7 +197,7 @@ def _print_saved(file: Path, html: Path | None, svg: Path | None, *, as_json: bo
     else:
         print_pictures(html, svg)
         if html is not None:
-            print_text("The page contains source code of the protocol.")
+            print_text("The HTML report contains source code of the protocol.")
 
 
 def _save(
@@ -280,7 +280,7 @@ def _run_of_trace(path: Path, *, trust: bool, digest: str | None = None) -> Run:
     changed = " or ".join((*changes_since(header.made_with, scenario.protocol), "the code"))
     message = (
         f"cannot make a page of {short_path(path)}: {changed} has changed, and this seed and "
-        "schedule now give another run"
+        "schedule now produce a different run"
     )
     raise InputError(message)
 

@@ -40,7 +40,7 @@ SHOW_EVERY_S = 0.1
 """Between two updates of the line at a terminal. An update takes as long as a short run."""
 SEARCH_EVENTS = 2_000_000
 """Events of similar runs that are tried if the schedule no longer fits: some ten seconds."""
-_TOO_LATE = "the time of --max-seconds was up before the failure was repeated"
+_TOO_LATE = "--max-seconds expired before the failure was reproduced"
 
 
 def shrink(
@@ -196,7 +196,7 @@ def _not_found(file: Path, out: Path | None, failure: Failure, *, as_json: bool)
     out, done = out or (file if _is_saved(file) else None), "Nothing was saved."
     if out is not None and replay_failure(failure).verdict != "ok":
         _moved(replace(failure, schedule=failure.replay().schedule), file, out).save(out)
-        done = f"{out} now has only the overrides that are still used."
+        done = f"{out} now contains only the overrides that are still used."
     return _not_shrunk(file, reason, done, as_json=as_json)
 
 

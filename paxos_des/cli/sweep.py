@@ -188,7 +188,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
         if measured := measured_time(table):
             print_text(measured)
         if counts["violated"]:
-            print_text("Runs that violate a check are left out of these numbers.")
+            print_text("Runs that violate a check are excluded from these numbers.")
         print_text(*_notes(table, wanted))
         told = ", ".join(f"{count:,} {name}" for name, count in counts.items())
         print_text("", f"{pluralize(len(table), 'run')}: {told}")
@@ -267,7 +267,7 @@ def _prepare(option: str, file: Path) -> None:
     with reject_os_errors(f"{short_path(file)}: cannot write file"):
         file.parent.mkdir(parents=True, exist_ok=True)
         if file.is_dir():
-            reject(option, str(file), "a file, not a folder")
+            reject(option, str(file), "a file, not a directory")
 
 
 def _earlier(out: Path | None) -> set[str]:
@@ -282,9 +282,9 @@ def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
     scenarios = scenarios_of(provenance_of(table))
     if any(is_closed_loop(one) and one.get("fsync", "0us") != "0us" for one in scenarios):
         yield (
-            "With closed arrivals, a client writes to its own disk between an answer and its next "
-            "request. That takes up to twice the time of fsync, which lowers the throughput, and "
-            "is in no latency."
+            "With closed arrivals, a client writes to its own disk between a response and its "
+            "next request. That takes up to twice the fsync time, which lowers the throughput but "
+            "does not count as latency."
         )
     places = (number * len(scenarios) // len(table) for number in late)
     closed = next((at for at in places if is_closed_loop(scenarios[at])), None)
@@ -321,11 +321,13 @@ def _why_unserved(points: Sequence[Point]) -> Iterator[str]:
     for point in points:
         definition = point.scenario.definition
         if not definition.client_habits.gets_answers:
-            reason = "the clients of this protocol get no answers"
+            reason = "the clients of this protocol receive no responses"
         elif definition.groups_asked:
             reason = "requests is 0"
         else:
-            reason = "no client asks, as no node has on_request or receives a Request"
+            reason = (
+                "clients send no requests, because no node has on_request or receives a Request"
+            )
         by_reason.setdefault(reason, []).append(point)
     for reason, (first, *others) in by_reason.items():
         yield (

@@ -49,10 +49,10 @@ class WhatIf:
 
     def __post_init__(self) -> None:
         if self.seed is not None and (self.as_found or self.exact or self.without):
-            message = "--as-found, --exact and --without are for a failure: leave out --seed"
+            message = "--as-found, --exact and --without are for a failure file: omit --seed"
             raise InputError(message)
         if self.as_found and self.without:
-            message = "--without counts the overrides of the shrunk run: leave out --as-found"
+            message = "--without counts the overrides of the shrunk run: omit --as-found"
             raise InputError(message)
 
     @property
@@ -84,7 +84,9 @@ class WhatIf:
         """Return a failure with the other options applied, notes for the user, and the numbers
         that its overrides have in the file.
         """
-        notes = [("edited", "the file was changed after it was saved, so only its own run is made")]
+        notes = [
+            ("edited", "the file was changed after it was saved, so no similar runs are tried")
+        ]
         notes *= bool(failure.is_edited)
         if self.as_found:
             found = as_found(failure)
@@ -117,7 +119,7 @@ class WhatIf:
             original = failure.original and self._changed(failure.original)[0]
         except InputError as error:
             notes.append(
-                ("without", f"the run before shrinking, which --set does not fit ({error})")
+                ("without", f"the run before shrinking, which conflicts with --set ({error})")
             )
             original = None
         return replace(changed, original=original), notes, kept

@@ -152,5 +152,5 @@ def _check_greeting(host: str, port: int) -> None:
     with socket.create_connection((host, port), CONNECT_S) as connection:
         size = int.from_bytes(connection.recv(8, socket.MSG_WAITALL), "little")
     if not 0 < size < GREETING_BYTES_MAX:
-        message = "something else listens there"
+        message = "a different service is listening there"
         raise ValueError(message)

@@ -46,7 +46,7 @@ def test_run_prints_one_json_document() -> None:
 
 
 def test_run_says_why_a_scenario_with_one_slot_leaves_requests_unanswered() -> None:
-    reason = "does not wait for answers"
+    reason = "does not wait for responses"
 
     assert re.search(f"unanswered +2 requests; .*{reason}", in_process("run", "duel")[1])
     assert reason not in in_process("run", "duel", "--set", "drop=1")[1]

@@ -177,8 +177,8 @@ def test_bad_input_is_refused_in_one_line(tmp_path: Path) -> None:
         ("unknown protocol 'nobodys'", (*nine, "--protocol", "nobodys")),
         ("did you mean 'agreement'", (*nine, "--check", "agrement")),
         ("--set drop: expected a number from 0 to 1, got 2", (*nine, "--set", "drop=2")),
-        ("--out: expected a folder, got a file", (*nine, "--out", "/dev/null")),
-        ("--out: expected a folder, got ''", (*nine, "--out", "")),
+        ("--out: expected a directory, got a file", (*nine, "--out", "/dev/null")),
+        ("--out: expected a directory, got ''", (*nine, "--out", "")),
     ):
         assert_refuses(says, in_process(*arguments))
     in_process(*nine, "--out", str(tmp_path))

@@ -107,7 +107,7 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
         _, printed, _ = in_process("fuzz", *arguments, "--seeds", "0:1")
 
         assert command_after("unshrunk", printed).endswith("--seed 0")
-        assert "; to repeat it" not in printed
+        assert "; to reproduce it" not in printed
 
 
 @pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
@@ -177,7 +177,7 @@ def test_every_place_has_a_command_that_a_shell_understands(name):
 
     commands = {
         command_after("unshrunk", printed),
-        command_after("To repeat the run before shrinking", in_process("replay", file)[1]),
+        command_after("To replay the unshrunk run", in_process("replay", file)[1]),
         json.loads(in_process("replay", file, "--json")[1])["command"],
         command_after("unshrunk", in_process("show", file, "--all")[1]),
         command_after("unshrunk", at_a_terminal(40, "show", file, "--all", NO_COLOR="1")),
@@ -228,7 +228,7 @@ def test_the_command_of_run_finds_the_failure_beside_another_search():
     in_process("fuzz", "duel", "--seeds", "0:1", "--out", "found")
     printed = in_process("run", *DUEL, "--seed", "0")[1]
 
-    assert in_this_process(command_after("To save and shrink this failure", printed))[0] == 1
+    assert in_this_process(command_after("To save and shrink this counterexample", printed))[0] == 1
     assert first_found("found-2").digest in printed
 
 
@@ -329,7 +329,9 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
 def test_the_command_for_an_unknown_schedule_gives_that_schedule(scenario):
     arguments = (*scenario, "--set", "drop=0.6", "--set", "horizon=40ms", "--seeds", "3:40", *ONE)
     _, printed, _ = in_process("fuzz", *arguments)
-    reason, command = re.search(r"first with seed \d+: (.*); to repeat it: (.*)", printed).groups()
+    reason, command = re.search(
+        r"first with seed \d+: (.*); to reproduce it: (.*)", printed
+    ).groups()
 
     assert reason in in_this_process(command)[1]
 
@@ -338,7 +340,7 @@ def test_a_failure_of_the_default_schedule_is_saved_in_a_new_file():
     Path("failure.json").write_text("mine")
     words = "run", "duel", "--protocol", "accept-below-promise", "--default-schedule"
     code, printed, _ = in_process(*words)
-    in_this_process(command_after("To save this failure", printed))
+    in_this_process(command_after("To save this counterexample", printed))
 
     assert (code, "px1-" in printed, Path("failure.json").read_text()) == (1, False, "mine")
     assert Failure.load("failure-2.json").message in printed

@@ -93,7 +93,7 @@ def test_a_search_that_an_endless_handler_ends_blames_no_option():
     source = ECHO.format("Echo", "Node") + "        while True: pass\n"
     said = rows_of_search(source, "--handler-cpu-limit", "100ms")
 
-    assert "did not end by itself" in said
+    assert "did not terminate" in said
     assert "--max-failures" not in said
 
 

@@ -57,7 +57,7 @@ def replay_edited(file, edit, *, has_other_digest=True):
         ({"python": "CPython 3.9.1"}, f"Python (from CPython 3.9.1 to {python_version()})"),
         ({"paxos_des": "0.3.0 #1"}, f"paxos_des (from 0.3.0 to {__version__})"),
         ({"paxos_des": f"{__version__} #1"}, "the source of paxos_des"),
-        ({}, "neither Python nor any code whose version the failure has recorded"),
+        ({}, "neither Python nor any code whose version the failure file records"),
     ],
 )
 def test_a_replay_with_another_digest_names_what_has_changed(file, made_with, says):

@@ -199,7 +199,7 @@ def test_fuzz_stops_at_a_runaway_and_saves_a_failure_that_replays(name, tmp_path
     code, _, told = in_process("fuzz", *options(name), "--seeds", "0:1000", "--out", str(tmp_path))
 
     assert code == 1
-    assert "seed 0: the search ends here" in told
+    assert "seed 0: stopping the search" in told
     (file,) = tmp_path.glob("no-exceptions-*.json")
     code, out, _ = in_process("replay", str(file), "--trust")
     assert code == 1

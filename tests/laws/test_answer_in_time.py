@@ -110,7 +110,7 @@ def test_a_search_has_a_true_report_wherever_its_time_ends(clock, tmp_path):
         assert clock.late_runs == 0
         assert code == (1 if saved else 3)
         assert ("0 violated" in printed) == (end == 1)
-        assert ("the time was up before its run" in printed) == (end > 1 and not saved)
+        assert ("time ran out before its run" in printed) == (end > 1 and not saved)
         has_page = any((tmp_path / str(end)).glob("*.html"))
         assert ("--html" in printed) == bool(saved and not has_page)
         outcomes.add((code, has_page))

@@ -214,7 +214,7 @@ def test_without_a_readable_note_stuck_seeds_are_counted_but_decide_nothing(note
 
     progress = judge_progress(replace(failure, found={PROGRESS: note}))
 
-    assert (progress.stuck, progress.sentence[:25]) == (None, "not judged: requests wait")
+    assert (progress.stuck, progress.sentence[:30]) == (None, "not checked: requests are left")
 
 
 def test_a_user_can_say_that_progress_is_not_needed():
@@ -266,7 +266,7 @@ def test_the_command_says_why_progress_is_not_judged(tmp_path):
 
     assert (code, document["progress_judged"]) == (0, False)
     assert f"progress {document['progress']}" in " ".join(printed.split())
-    assert document["progress"].startswith("not judged: ")
+    assert document["progress"].startswith("not checked: ")
 
 
 @pytest.mark.parametrize(("setting", "code"), [("horizon=3s", 3), ("requests=20", 0)])

@@ -72,7 +72,7 @@ def test_the_setting_that_a_refusal_shows_works(word):
 
 @pytest.mark.parametrize("command", sorted(PROGRAM.commands.keys() - {"run"}))
 def test_an_option_of_another_command_is_traced_to_it(command):
-    assert_refuses(f"belongs to run; {command} has --", in_process(command, "--twice"))
+    assert_refuses(f"belongs to run; {command} accepts --", in_process(command, "--twice"))
 
 
 @pytest.mark.parametrize(

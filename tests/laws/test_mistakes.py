@@ -162,8 +162,8 @@ def test_an_option_of_a_wrong_type_is_an_exception(call, keys):
         ("replay t.jsonl", "use `check`"),
         ("replay duel", "--seed N"),
         ("show s.toml", "--seed N"),
-        ("replay duel --seed 0 --without 1", "leave out --seed"),
-        ("replay duel --seed 0 --compare", "leave out --seed"),
+        ("replay duel --seed 0 --without 1", "omit --seed"),
+        ("replay duel --seed 0 --compare", "omit --seed"),
         ("run duel s.toml --trace x.jsonl", "expected one scenario, got 2"),
     ],
 )

@@ -171,4 +171,4 @@ def test_a_short_search_advises_more_seeds_before_it_suspects_a_setting(tmp_path
     printed = " ".join(in_process(*search.split(), str(tmp_path))[1].split())
 
     assert "Try more seeds" in printed
-    assert "If more seeds bring none, fuzz without setting acceptors" in printed
+    assert "If more seeds trigger none, fuzz without setting acceptors" in printed

@@ -241,12 +241,12 @@ def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
 
 def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
     code, printed, _ = search(SAFE, "--seeds", "8")
-    departs = "The change departs from classic Paxos (the rule ballots)"
+    departs = "The change departs from classic Paxos (the 'ballots' rule)"
     options = "--check safety --seeds 1000 --max-failures 1"
 
     assert code == 1
     assert printed.splitlines()[2:5] == [
-        f"{departs}, but no law of safety was broken in 8 schedules, too few to call it safe.",
+        f"{departs}, but no safety invariant was violated in 8 schedules, too few to call it safe.",
         "If that is intended, test only its safety:",
         f"  paxos-des fuzz {' '.join(DUEL)} --protocol {SAFE} {options}",
     ]

@@ -113,7 +113,7 @@ def test_a_dead_worker_ends_the_sweep_in_one_sentence(tmp_path: Path) -> None:
         pool.submit(os.getpid).result()
         for process in pool._processes.values():
             process.kill()
-        with pytest.raises(InputError, match=r"lost a worker process.* the same command continues"):
+        with pytest.raises(InputError, match=r"lost a worker process.* again to resume"):
             sweep(VARY, SMALL, replications=2, out=tmp_path, executor=pool)
 
     assert len(sweep(VARY, SMALL, replications=2, out=tmp_path)) == 6

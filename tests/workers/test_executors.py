@@ -1,6 +1,7 @@
 """Work on a caller's executor or a Dask cluster ends cleanly, whatever happens to the cluster."""
 
 import os
+import socket
 import subprocess
 import sys
 from concurrent.futures import Executor, Future
@@ -81,3 +82,14 @@ def test_max_seconds_ends_the_wait_for_workers(empty_cluster):
 
     assert code == 3
     assert "no worker joined" in complaint
+
+
+@pytest.mark.extras
+def test_an_address_without_a_scheduler_is_rejected():
+    with socket.socket() as closed_port:
+        closed_port.bind(("127.0.0.1", 0))
+        address = f"tcp://127.0.0.1:{closed_port.getsockname()[1]}"
+        command = "sweep", "--vary", "drop=0", "--dask", address
+
+        assert_refuses("address of a Dask scheduler", in_process(*command))
+        assert_refuses("--jobs", in_process(*command, "--jobs", "2"))

@@ -92,6 +92,6 @@ def _of_run(run: Run) -> Failure:
     found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run.checks)
     failure = Failure.of(run.scenario, run.schedule, run.first_violation.check, found)
     if failure is None:
-        message = "failure: the schedule of this Run alone does not repeat its violation"
+        message = "failure: the schedule of this Run alone does not reproduce its violation"
         raise FailureError(message)
     return failure

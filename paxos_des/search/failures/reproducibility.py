@@ -106,7 +106,7 @@ def _first_difference(one: Path, other: Path, cause: str) -> Difference | None:
                 events = [msgspec.json.decode(text or b"{}") for text in (line, another)]
                 what = _what_differs(*events)
                 if _ADDRESS.search(what):
-                    cause = "the address of an object in a text"
+                    cause = "the address of an object in a string"
                 event = events[0] or events[1]
                 return Difference(cause, number, event["time_us"], event["node"], what)
     return None

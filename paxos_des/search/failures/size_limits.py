@@ -49,8 +49,8 @@ def check_size(scenario: Scenario, where: str, schedule: Iterable[Choice] = ()) 
     injections = sum(max(1, fault.count) for fault in faults if fault is not None)
     for size, maximum, what in (
         (scenario.requests, REQUESTS_MAX, "requests"),
-        (links, LINKS_MAX, "pairs of a leader and a node"),
-        (steps, STEPS_MAX, "steps of the nemesis"),
+        (links, LINKS_MAX, "leader-node pairs"),
+        (steps, STEPS_MAX, "nemesis steps"),
         ((len(scenario.links) + injections) * links, MATCHES_MAX,
          "pairs of a link and a rule or fault"),
     ):  # fmt: skip

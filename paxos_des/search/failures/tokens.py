@@ -69,7 +69,9 @@ def failure_of(
         document = msgspec.msgpack.decode(content if expander.eof else b"")
         document["digest"] = document["digest"].hex()
     except (zlib.error, ValueError, TypeError, KeyError, AttributeError):
-        message = f"{PREFIX}…: the token is damaged, or made by another version of paxos-des"
+        message = (
+            f"{PREFIX}…: the token is damaged, or was created by a different version of paxos-des"
+        )
         raise FailureError(message) from None
     failure = Failure.from_dict(with_code(document, code or {}), f"{PREFIX}…", trust=trust)
     violation = failure.replay("nothing").first_violation

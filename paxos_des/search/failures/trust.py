@@ -76,7 +76,10 @@ def _objection(name: str, file: Path | None, start: Path | None, folder: Path | 
     """Return why the source of a class is not imported; None if it is."""
     place, _, path = name.rpartition(":")
     if file is None:
-        return f"cannot find the module {describe_input(place)}: run this in the folder that has it"
+        return (
+            f"cannot find the module {describe_input(place)}: run this in the directory that "
+            "contains it"
+        )
     if start is not None and not _is_in_project(file, start, folder):
         is_beside = start != Path.cwd()
         why = "was found only beside or above this file" if is_beside else "is outside your project"

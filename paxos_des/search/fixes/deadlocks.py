@@ -98,20 +98,20 @@ class ProgressReport(NamedTuple):
 
 
 def not_judged(why: str) -> ProgressReport:
-    return ProgressReport(f"not judged: {why}", is_judged=False)
+    return ProgressReport(f"not checked: {why}", is_judged=False)
 
 
 def judge_progress(failure: Failure, searched: Searched, events: int) -> ProgressReport:
     """Look for a seed that gets stuck by the fault of a fix. Each sample has so many events."""
     scenario = searched_scenario(failure)
     if failure.check == "liveness":
-        return ProgressReport("judged by the deadline of the failure")
+        return ProgressReport("checked against the counterexample's deadline")
     if failure.found.get(PROGRESS) == NOT_NEEDED:
-        return not_judged("the failure says that it is not needed")
+        return not_judged("the failure file marks it as not needed")
     if not expects_answers(scenario):
-        return not_judged("no client waits for an answer")
+        return not_judged("no client waits for a response")
     if not scenario.has_user_code and scenario.definition.control is None:
-        return not_judged(f"{scenario.protocol} has no code of yours")
+        return not_judged(f"{scenario.protocol} is built in and contains none of your code")
     try:
         return _Judge(failure, searched, events).report()
     except (RunTooLongError, ScenarioError) as error:  # no sample fits the scenario
@@ -153,7 +153,11 @@ class _Judge:
             sampled = sampled_scenario(self._scenario, is_short=self._is_short)
             stuck = self._confirm(SeededRun(sampled, seed) for seed in self._new.stuck)
         if stuck is None and self._must_go_on:
-            why = f"{self._control} goes on" if self._control else "the scenario has a deadline"
+            why = (
+                f"{self._control} makes progress"
+                if self._control
+                else "the scenario has a deadline"
+            )
             stuck = self._confirm(filter(self._waits_alone, self._runs_with_deadlines()))
         if stuck is None and (why := self._compare_searches()):
             stuck = self._confirm(filter(self._waits_alone, self._searched.unanswered))
@@ -251,14 +255,18 @@ class _Judge:
     def _summary(self) -> ProgressReport:
         """Describe the runs of a fix that is not blamed."""
         old, new, searched = self._old, self._new, self._searched
-        is_judged, parts = bool(new.judged), [f"requests wait in {new}"]
+        is_judged, parts = bool(new.judged), [f"requests are left pending in {new}"]
         if self._deadline_runs:
             runs = pluralize(self._deadline_runs, "run")
             is_judged, parts = True, [f"stuck in none of {runs} with a deadline"]
         elif self._outcomes:
             is_judged = all(outcome == "goes on" for outcome in self._outcomes)
-            ends = "go on later" if is_judged else "may have a reason, such as an unbounded nemesis"
-            parts.append(f"the waiting runs that were repeated {ends}")
+            ends = (
+                "eventually make progress"
+                if is_judged
+                else "may have a legitimate cause, such as an unbounded nemesis"
+            )
+            parts.append(f"the stalled runs that were extended {ends}")
         elif new.stuck:
             is_judged = False
             parts.append(f"with the bug, in {old or 'an unknown number'}")

@@ -97,7 +97,7 @@ class Dispatcher:
                     files = {}
         except OtherRunError:  # a finding, which the report explains
             self.tell(
-                "a worker does not reproduce the runs of this process: going on without workers"
+                "a worker does not reproduce the runs of this process: continuing without workers"
             )
         except UnsendableError:
             if not self.starts_alone:

@@ -82,7 +82,7 @@ GAP_DIVISOR = 2
 LAST_SHRINK_S = 0.5
 """A failure that is found just before `max_seconds` is shrunk for so long."""
 ALL_SEEDS = range(sys.maxsize)
-_TOO_LATE = "was violated, but the time was up before its run could be repeated"
+_TOO_LATE = "was violated, but time ran out before its run could be reproduced"
 
 
 def fuzz(  # noqa: PLR0913 - each is an option of its own
@@ -191,8 +191,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             check_size(scenario, "scenario")  # else a failure would be found that cannot be saved
             journal = stack.enter_context(closing(Journal(folder, config)))
             if journal.has_other_code:
-                changed = "Python or the code has changed since the last run with this folder"
-                tell(f"{changed}, or a data file beside it: starting again from the first seed")
+                changed = "Python, a data file or the code has changed since the last run"
+                tell(f"{changed}: starting again from the first seed")
             before = sum(chunk.stop - chunk.start for chunk in journal.chunks)
         worker.start_process()
         report = FuzzReport(
@@ -439,7 +439,10 @@ class _Fuzzer:
             self._count_failure(finding, finding.check)
             if finding.is_runaway:
                 self.last_seed, self.report.ended = finding.seed, "runaway"
-                self.tell(f"seed {finding.seed}: the search ends here: each such run takes seconds")
+                self.tell(
+                    f"seed {finding.seed}: stopping the search, because each runaway run takes "
+                    "seconds"
+                )
             elif self.bugs and len(self.bugs) == self.max_failures:
                 self.last_seed, self.report.ended = finding.seed, "max-failures"
 
@@ -560,7 +563,7 @@ class _Fuzzer:
         seed, failure = finding.seed, self.worker.repeat(finding)
         if isinstance(failure, str):
             note = self.report.about_seed(seed)
-            self.tell(f"seed {seed}: {check} was violated, but not again: {failure}{note}")
+            self.tell(f"seed {seed}: {check} was violated, but not on replay: {failure}{note}")
             self._note(ShrinkReport(seed, check, reason=failure))
             return
         failure = with_schedules_noted(failure, self.chunks, seed)
@@ -634,7 +637,7 @@ class _Fuzzer:
             # Until they are shrunk, two failures of one bug may have different signatures.
             is_doubtful = self.shrinks and report.is_unfinished and is_named_when_shrunk(failure)
             if is_doubtful and self._bug_with(report.check, failure.violation.cause):
-                self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
+                self.tell(f"seed {report.seed}: the search ended before it was shrunk")
                 return shrunk
             if not self._is_new(report):
                 self.tell(f"seed {report.seed}: the same bug as before, {report.signature}")

@@ -128,7 +128,7 @@ class Journal:
             self._file = self._path.open("ab+", buffering=0)
         try:
             if not lock(self._file.fileno()):
-                self._reject(": another process is using this folder")
+                self._reject(": another process is using this directory")
             if self._read() == 0:
                 self.add(self._header)
                 self.sync()
@@ -207,7 +207,7 @@ class Journal:
                 size += len(text)
             # Do not truncate a file of the user that happens to have this name.
             if size == 0 and not self.has_other_code and not _encode(self._header).startswith(text):
-                self._reject(": expected a journal of this run, got another file")
+                self._reject(": expected a journal of this run, got a different file")
             self._file.truncate(size)
         return size
 
@@ -256,7 +256,7 @@ class Journal:
                 continue  # likewise
             elif written != wanted:
                 values = _difference(name, written, wanted)
-                self._reject(f" was written with {values}: use another folder")
+                self._reject(f" was written with {values}: use a different directory")
 
     def _reject(self, problem: str) -> NoReturn:
         message = f"{short_path(self._path)}{problem}"

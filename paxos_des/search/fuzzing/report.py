@@ -292,12 +292,14 @@ class FuzzReport:
 
     def _about_departure(self, safety: SafetySearch) -> str:
         rule = next(bug.failure.check for bug in self.bugs if bug.failure.check in CLASSIC)
-        departs = f"The change departs from classic Paxos (the rule {rule})"
+        departs = f"The change departs from classic Paxos (the '{rule}' rule)"
         if safety.verdict == "unknown":
-            why = "no schedule could decide that" if safety.schedules else "the search has ended"
+            why = (
+                "every schedule was inconclusive" if safety.schedules else "the search ended early"
+            )
             return f"{departs}, and whether it is safe is unknown: {why}."
         decided = pluralize(safety.schedules - safety.unknown, "schedule")
-        kept = f"no law of safety was broken in {decided}"
+        kept = f"no safety invariant was violated in {decided}"
         if rule == "durability":  # a law notices a loss only if a later message depends on it
             text = (
                 f"{departs}, which is a bug unless it is meant to lose that data: {kept}, "
@@ -309,7 +311,10 @@ class FuzzReport:
             text = f"{departs}, but {kept}."
         for law, count in safety.not_checked.items():
             why = why_skipped(law, self.scenario)
-            text += f" The law {law} could not judge {pluralize(count, 'schedule')}: {why}."
+            text += (
+                f" The invariant '{law}' could not be checked in {pluralize(count, 'schedule')}: "
+                f"{why}."
+            )
         return text
 
     @property
@@ -419,7 +424,9 @@ class FuzzReport:
             return ""
         options = ("--seed", str(seed), *self.strategy_options)
         if is_importable(self.scenario.protocol) and (words := self._words_of_run()) is not None:
-            return f"; to repeat it: {shell_command('run', *words, *self._check_options, *options)}"
+            return (
+                f"; to reproduce it: {shell_command('run', *words, *self._check_options, *options)}"
+            )
         return f"; it is the schedule of {' '.join(options)}"
 
     @property

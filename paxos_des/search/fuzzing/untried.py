@@ -109,7 +109,7 @@ class Untried:
         if self._is_drawn:
             if elsewhere:
                 advice = _advice_for_drawn(_keys_in_the_way(elsewhere, scenario), schedules)
-                yield f"{_listed(elsewhere)}: no schedule had any{advice}"
+                yield f"{_listed(elsewhere)}: none occurred{advice}"
             return
         lacks_only_faults = lacks_lasting_faults(scenario) and _is_judged(scenario, self._strategy)
         if LASTING_FAULTS in self._ruled_out and lacks_only_faults:
@@ -121,16 +121,17 @@ class Untried:
         if elsewhere:
             yield f"{_listed(elsewhere)}: {self._how_to_try(elsewhere)}"
         if unlucky := [one for one in self._missing if one not in self._ruled_out]:
-            advice = ". More seeds may bring some" if schedules < ENOUGH_SCHEDULES else ""
-            yield f"{_listed(unlucky)}: no schedule had any{advice}"
+            advice = ". More seeds may trigger some" if schedules < ENOUGH_SCHEDULES else ""
+            yield f"{_listed(unlucky)}: none occurred{advice}"
 
     def _how_to_try(self, situations: list[str]) -> str:
         if self._is_default:
             keys = _keys_in_the_way(situations, self._scenario)
             advice = f". Fuzz without setting {_listed(keys)}" if keys else ""
-            return f"your settings allow none{advice}"
+            return f"your settings rule this out{advice}"
         advice = (
-            "this search has none. Fuzz again without naming a scenario, a setting or a strategy"
+            "this search generates none. Fuzz again without naming a scenario, a setting or a "
+            "strategy"
         )
         name = "everything" if self._scenario.definition.draws_scenarios else "lasting"
         if _ruled_out(situations, Scenario.named(name), DEFAULT, is_default=False):
@@ -141,9 +142,9 @@ class Untried:
 def _advice_for_drawn(keys: list[str], schedules: int) -> str:
     is_short = schedules < ENOUGH_SCHEDULES
     if not keys:
-        return ". More seeds may bring some" if is_short else ""
+        return ". More seeds may trigger some" if is_short else ""
     cause = "too few seeds or a setting" if is_short else "probably a setting"
-    condition = "If more seeds bring none" if is_short else "To find out"
+    condition = "If more seeds trigger none" if is_short else "To find out"
     return f". The cause is {cause}. {condition}, fuzz without setting {_listed(keys)}"
 
 
@@ -275,8 +276,9 @@ def untried_long_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
         every, low, high = map(unparse_duration, (max(span_us // 4, 1_000), span_us // 2, span_us))
         lasts = quote_setting(f'nemesis.lasts=["{low}","{high}"]')
         yield (
-            f"long faults: none that the nemesis ended took over {unparse_duration(longest_us)}. "
-            f"Search again with --set nemesis.every={every} --set {lasts}"
+            "long faults: no fault that the nemesis healed lasted over "
+            f"{unparse_duration(longest_us)}. Search again with --set nemesis.every={every} --set "
+            f"{lasts}"
         )
 
 

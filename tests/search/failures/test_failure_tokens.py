@@ -43,7 +43,7 @@ def test_commands_accept_a_token_in_place_of_a_file() -> None:
 def test_a_damaged_token_is_refused(damage: slice) -> None:
     said = in_process("replay", token("volatile-vote")[damage])
 
-    assert_refuses("the token is damaged, or made by another version of paxos-des", said)
+    assert_refuses("the token is damaged, or was created by a different version of paxos-des", said)
 
 
 def test_replay_shows_where_the_nearest_passing_run_parts() -> None:

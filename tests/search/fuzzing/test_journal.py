@@ -264,7 +264,7 @@ def test_one_process_at_a_time_uses_a_folder(run: Callable[..., FuzzReport]) -> 
 
     def at_the_same_time(_: object) -> None:
         if not refused:
-            with pytest.raises(InputError, match="another process is using this folder") as one:
+            with pytest.raises(InputError, match="another process is using this directory") as one:
                 run()
             refused.append(one)
 
