@@ -127,7 +127,7 @@ def _diagnosis(found: Findings) -> Iterator[str]:
     """Yield what the steps have in common: who waits, what is refused, what is executed twice."""
     for call, path in found.deletions.items():
         yield (
-            f"That restart only revealed the loss: {call.node} had already dropped "
+            f"The later restart only revealed the loss: {call.node} had already dropped "
             f"{describe_path(path)} in #{call.number}, at {format_duration(call.at_us)}."
         )
     if found.waits:

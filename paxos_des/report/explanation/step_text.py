@@ -279,7 +279,9 @@ class StepWriter:
                 variants[self.words.message(sent, _MESSAGE_SIZE)].append(sent)
             groups = variants if len(variants) <= _VARIANTS_MAX else {kind: events}
             for message, copies in groups.items():
-                yield f"sends {message} to {self._targets(call, copies)}"
+                is_early = all(sent.index in self._story.recorder.early for sent in copies)
+                when = " (before its writes are durable)" if is_early else ""
+                yield f"sends {message} to {self._targets(call, copies)}{when}"
 
     def _targets(self, call: HandlerCall, events: list[SendEvent]) -> str:
         story = self._story

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.paxos import Acceptor
+from paxos_des.paxos import Accepted, Acceptor
 from paxos_des.report.explanation.explain import explanation_of
 from paxos_des.report.explanation.tables import rounds_table
 from paxos_des.report.value_text import describe_data
@@ -147,7 +147,7 @@ def test_a_record_that_a_later_restart_misses_is_traced_to_its_deletion(kind, fs
 
 class SendsEarly(Acceptor):
     def send(self, to, message):
-        super().send(to, message, waits=False)
+        super().send(to, message, waits=type(message) is not Accepted)
 
 
 @pytest.mark.parametrize(("kind", "cell"), [(SendsEarly, "vote sent"), ("multi-paxos", "promise")])
@@ -156,3 +156,6 @@ def test_the_table_shows_a_vote_that_was_sent_but_is_not_durable(kind, cell):
     run = run_of(kind, **PAXOS, faults=faults, fsync="1ms")
 
     assert re.match(rf"\(1, 0\) +{cell} +client-0", rounds_table(explanation_of(run).story)[1])
+    assert ("(before its writes are durable)" in run.explain(node="acceptor-0")) == (
+        kind is SendsEarly
+    )
