@@ -14,6 +14,8 @@ import time
 import uuid
 from collections.abc import Callable
 from functools import lru_cache, wraps
+from operator import itemgetter
+from threading import RLock, get_ident
 from types import ModuleType
 from typing import Any, NamedTuple
 
@@ -42,8 +44,11 @@ _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (
 )  # fmt: skip
 
 Namespace = dict[str, Any]
-_CALLERS: list[frozenset[int]] = []
-"""For each protocol that runs, the ids of the names of its modules."""
+_RUNNING: list[tuple[int, frozenset[int]]] = []
+"""For each protocol that runs: its thread, and the ids of the namespaces of its modules."""
+_INSTALLED: dict["ForbiddenCalls", None] = {}
+"""The last run to end, in any thread, removes these guards."""
+_LOCK = RLock()
 _address: Callable[[object], int] = object.__hash__
 """Identifies an object like `id`, which is slow once a `Program` has added its audit hook."""
 
@@ -54,11 +59,18 @@ class _ModuleGuards(NamedTuple):
     names: Namespace
     guards: dict[str, Any]
     originals: tuple[tuple[str, Any], ...]  # a `Program` would replace the functions in a dict
+    functions: tuple[Any, ...]  # those of `originals`
+
+    @property
+    def is_current(self) -> bool:
+        """Whether no mock has begun or ended since the guards were made."""
+        present = tuple(map(self.names.get, self.guards))
+        return present == self.functions or tuple(map(_original, present)) == self.functions
 
 
 class _StandardGuards(NamedTuple):
     modules: tuple[_ModuleGuards, ...]
-    by_address: dict[int, Any]  # of the original function
+    by_address: dict[int, Any]  # of the original function, and of the guard itself
 
 
 class ForbiddenCalls:
@@ -67,24 +79,41 @@ class ForbiddenCalls:
     def __init__(self, protocol: str) -> None:
         self._modules = list(map(vars, user_modules(protocol).values()))
         self._callers = frozenset(map(id, self._modules))
+        self._find_guards()
+
+    def _find_guards(self) -> None:
         self._standard, guards = _standard_guards() if self._modules else _StandardGuards((), {})
         self._imported: list[tuple[Namespace, str, Any]] = []
         for names in self._modules:
             if not guards.keys().isdisjoint(map(_address, filter(callable, names.values()))):
-                for name, value in names.items():
+                for name, value in tuple(names.items()):
                     if guard := guards.get(_address(value)):
                         self._imported.append((names, name, guard))
 
     def __enter__(self) -> None:
+        with _LOCK:
+            if not all(module.is_current for module in self._standard):
+                self._find_guards()
+            self._install()
+            _INSTALLED[self] = None
+            _RUNNING.append((get_ident(), self._callers))
+
+    def __exit__(self, *_: object) -> None:
+        with _LOCK:
+            _RUNNING.remove((get_ident(), self._callers))
+            if not _RUNNING:
+                for calls in _INSTALLED:
+                    calls._remove()
+                _INSTALLED.clear()
+
+    def _install(self) -> None:
         for names, name, guard in self._imported:
             if _original(names.get(name)) is guard.__wrapped__:  # the user may have changed it
                 names[name] = guard
-        for names, guards, _ in self._standard:
-            names.update(guards)
-        _CALLERS.append(self._callers)
+        for module in self._standard:
+            module.names.update(module.guards)
 
-    def __exit__(self, *_: object) -> None:
-        _CALLERS.remove(self._callers)
+    def _remove(self) -> None:
         for module in self._standard:
             module.names.update(module.originals)
         for names, name, guard in self._imported:
@@ -110,9 +139,10 @@ def _guards_for(_addresses: tuple[int, ...]) -> _StandardGuards:
             function = _original(getattr(module, name, None))
             if callable(function) and not isinstance(function, type):
                 guards[name] = _guarded(function, module, name, instead)
-                by_address[_address(function)] = guards[name]
+                by_address[_address(function)] = by_address[_address(guards[name])] = guards[name]
         originals = tuple((name, guard.__wrapped__) for name, guard in guards.items())
-        modules.append(_ModuleGuards(vars(module), guards, originals))
+        functions = tuple(map(itemgetter(1), originals))
+        modules.append(_ModuleGuards(vars(module), guards, originals, functions))
     return _StandardGuards(tuple(modules), by_address)
 
 
@@ -123,7 +153,7 @@ def _original(function: Any) -> Any:  # noqa: ANN401
 
 
 def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Callable[..., Any]:  # noqa: ANN401
-    """Return a function that does the same, but raises an error if one of `_CALLERS` calls it."""
+    """Return a function that does the same, but raises an error if a running protocol calls it."""
     real = (function,)  # a `Program` replaces no function in a tuple
 
     @wraps(function)
@@ -133,12 +163,18 @@ def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Call
         is_allowed = activity == "importing" or IN_SIGNAL_HANDLER.get()
         is_allowed = is_allowed or (name == "uuid8" and _has_all_blocks(*arguments, **options))
         caller = id(sys._getframe(1).f_globals)
-        if not is_allowed and any(caller in callers for callers in _CALLERS):
+        if not is_allowed and _is_running(caller):
             refuse(_forbidden_call_error(f"{module.__name__}.{name}", instead))
         return real[0](*arguments, **options)
 
     vars(guard)["is_replacement"] = True
     return guard
+
+
+def _is_running(namespace: int) -> bool:
+    """Return whether this thread runs a protocol that may use the module with this namespace."""
+    current = get_ident()
+    return any(thread == current and namespace in callers for thread, callers in tuple(_RUNNING))
 
 
 def _has_all_blocks(a: object = None, b: object = None, c: object = None) -> bool:
