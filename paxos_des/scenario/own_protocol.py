@@ -4,6 +4,7 @@ A name is `module:Class` or `file.py:Class`; with several kinds of node, `GROUP=
 each, with commas between them.
 """
 
+import linecache
 import os
 import re
 import sys
@@ -11,6 +12,7 @@ import threading
 from codecs import BOM_UTF8
 from collections.abc import Collection, Mapping
 from contextlib import redirect_stdout, suppress
+from contextvars import ContextVar
 from functools import lru_cache, reduce
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
@@ -18,7 +20,7 @@ from inspect import getattr_static, isfunction
 from pathlib import Path
 from textwrap import shorten
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from paxos_des.errors import (
     FailureError,
@@ -38,6 +40,7 @@ from paxos_des.node.runtime.own_methods import (
 )
 from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.code_versions import version_of
+from paxos_des.scenario.loaded_code import LoadedCode
 from paxos_des.scenario.parse import BYTES_MAX, reject
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.extras import MissingLibraryError
@@ -69,7 +72,10 @@ def name_of(protocol: object) -> str:
 
 def _name_of_class(kind: object, of_other_groups: Collection[str] = ()) -> str:
     if isinstance(kind, str):
-        return kind
+        names = class_names(kind)
+        if not any(map(_is_taken_elsewhere, names.values())):
+            return kind
+        return str(Path.cwd() / kind) if names == {ONLY_GROUP: kind} else name_of(names)
     if not isinstance(kind, type) or not issubclass(kind, Node):
         reject("protocol", kind, "a name, or a subclass of paxos_des.Node")
     module = kind.__module__
@@ -90,6 +96,65 @@ def _name_of_class(kind: object, of_other_groups: Collection[str] = ()) -> str:
     _check_settings(kind)
     _KINDS[name] = kind
     return name
+
+
+def _is_taken_elsewhere(name: str) -> bool:
+    """Return whether a class from another directory has this name, and a file here has it too."""
+    here = Path(_place_of(name))
+    if name not in _KINDS or here.suffix != ".py" or not here.is_file():
+        return False
+    return _file_of(_KINDS[name]) not in (None, here.resolve())
+
+
+def _file_of(kind: type) -> Path | None:
+    """Return the file of a class. Its module may have lost its name to another one."""
+    modules = [one.__globals__ for one in vars(kind).values() if isfunction(one)]
+    modules.append(getattr(sys.modules.get(kind.__module__), "__dict__", {}))
+    for names in modules:
+        if names.get("__name__") == kind.__module__ and names.get("__file__"):
+            return Path(names["__file__"]).resolve()
+    return None
+
+
+class Origin(NamedTuple):
+    """What the name of a protocol meant when a scenario got it."""
+
+    directory: str
+    names: dict[str, str]  # by group
+    given: Kinds  # by name: the classes that were passed as objects
+
+    @classmethod
+    def of(cls, protocol: str) -> "Origin | None":
+        if not (names := class_names(protocol)):
+            return None
+        given = {name: _KINDS[name] for name in names.values() if name in _KINDS}
+        return cls(os.getcwd(), names, given)  # noqa: PTH109 - it is compared in each run
+
+    def new_name(self) -> str | None:
+        """Return another name for the same files, if the old one now leads to different ones."""
+        names = {group: self._name_for(name) for group, name in self.names.items()}
+        if names == self.names:
+            return None
+        return names[ONLY_GROUP] if names.keys() == {ONLY_GROUP} else name_of(names)
+
+    def _name_for(self, name: str) -> str:
+        given, present = self.given.get(name), _KINDS.get(name)
+        if given is present and (given or os.getcwd() == self.directory):  # noqa: PTH109 - as above
+            return name
+        place, _, path = name.rpartition(":")
+        file = _file_of(given) if given else Path(self.directory, place).resolve()
+        found = _file_of(present) if present else file_named(place).resolve()
+        if file is None or file == found or file.suffix != ".py" or not file.is_file():
+            return name
+        name = f"{file.as_posix()}:{path}"
+        if given:
+            _KINDS[name] = given
+        return name
+
+    @property
+    def redefined(self) -> list[type[Node]]:
+        """The given classes whose names now stand for newer classes."""
+        return [kind for name, kind in self.given.items() if _KINDS.get(name) is not kind]
 
 
 def _is_below(file: Path, module: str) -> bool:
@@ -290,14 +355,16 @@ class _StopImportError(BaseException):
 
 
 _LOADING = threading.RLock()
-_BEING_IMPORTED: list[Path] = []
+_IS_IMPORTING = ContextVar("is_importing", default=False)
+_LOADED: dict[str, LoadedCode] = {}
+"""By the name of the module."""
 _ADDED: set[Path] = set()
 """The folders from which files were loaded."""
 
 
 def stop_import() -> None:
     """End the import of a protocol's file, if there is one. It is called before anything is run."""
-    if _BEING_IMPORTED:
+    if _IS_IMPORTING.get():
         raise _StopImportError
 
 
@@ -331,8 +398,9 @@ def _load_file(name: str, path: Path, given: str, where: str) -> ModuleType:
     spec = spec_from_file_location(name, path)
     assert spec is not None, path
     assert spec.loader is not None, path
+    modules_before = set(sys.modules)
     module = sys.modules[name] = module_from_spec(spec)
-    _BEING_IMPORTED.append(path)
+    importing = _IS_IMPORTING.set(True)
     try:
         with without_bytecode(), redirect_stdout(sys.stderr):
             spec.loader.exec_module(module)
@@ -343,8 +411,39 @@ def _load_file(name: str, path: Path, given: str, where: str) -> ModuleType:
         raise_if_from_outside(error)
         raise not_imported(given, error, where) from error
     finally:
-        _BEING_IMPORTED.pop()
+        _IS_IMPORTING.reset(importing)
+    code = LoadedCode(name, modules_before, None if name.isidentifier() else path.resolve())
+    if name in _LOADED:
+        code.inherit(_LOADED[name])
+    _LOADED[name] = code
     return module
+
+
+def loaded_code(place: str) -> list[LoadedCode]:
+    """Return what was imported for a file or module in the name of a protocol."""
+    names = [place]
+    if _LOADED and place.endswith(".py"):
+        names = _module_names(os.getcwd(), place, tuple(_FOLDERS))  # noqa: PTH109 - each run asks
+    return [_LOADED[name] for name in names if name in _LOADED]
+
+
+@lru_cache(maxsize=256)
+def _module_names(_directory: str, place: str, _folders: tuple[Path, ...]) -> list[str]:
+    """Return the names that `load_file` may give to a file."""
+    file = file_named(place).resolve()
+    private = f"{Path(place).stem} ({file})"
+    return [private, file.stem] if _imported_as(file.stem) in (file, None) else [private]
+
+
+def unload(code: LoadedCode) -> None:
+    """Forget a file, so that the next use of its name imports it again."""
+    with _LOADING:
+        module = sys.modules.pop(code.name)
+        linecache.cache.pop(str(module.__file__), None)
+        for key in [key for key, (home, _) in _IMPORTED.items() if home is module]:
+            del _IMPORTED[key]
+        for name in [name for name, kind in _KINDS.items() if kind.__module__ == code.name]:
+            del _KINDS[name]
 
 
 def _import(name: str) -> ModuleType:
@@ -356,13 +455,16 @@ def _import(name: str) -> ModuleType:
         spec = find_spec(name)
         if spec is not None and spec.origin is not None:
             _require_protocol(name, Path(spec.origin))
+        modules_before = set(sys.modules)
         with without_bytecode(), redirect_stdout(sys.stderr):
-            return import_module(name)
+            module = import_module(name)
     except ScenarioError:
         raise
     except (Exception, SystemExit) as error:
         raise_if_from_outside(error)
         raise not_imported(name, error) from error
+    _LOADED[name] = LoadedCode(name, modules_before, None)
+    return module
 
 
 def _require_protocol(name: str, path: Path) -> None:

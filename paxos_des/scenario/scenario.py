@@ -17,7 +17,8 @@ from inspect import signature
 from itertools import chain, combinations, islice, product
 from pathlib import Path
 from textwrap import shorten
-from typing import Any
+from types import FrameType
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -27,6 +28,7 @@ from paxos_des.scenario import parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED
 from paxos_des.scenario.code_versions import version_of
 from paxos_des.scenario.delay_syntax import format_delay
+from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, OF_TIMERS, Fault
 from paxos_des.scenario.giving_way import concession
 from paxos_des.scenario.groups import failed_in, fit_groups
@@ -46,6 +48,7 @@ from paxos_des.scenario.keys import (
 )
 from paxos_des.scenario.latency_matrix import nodes_by_region, region_of_nodes
 from paxos_des.scenario.nemesis_config import DRAWN
+from paxos_des.scenario.own_protocol import Origin
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.definition import ProtocolDefinition, ProtocolSettings
 from paxos_des.scenario.protocol.topology import Names, Topology
@@ -122,8 +125,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     settings: ProtocolSettings = field(default_factory=ProtocolSettings)
     """The values of the keys that the protocol adds."""
+    _origin: ClassVar[Origin | None] = None  # of the instance, but not a field
 
     def __init__(self, **keys: object) -> None:
+        follow_edits(keys.get("protocol"), sys._getframe(1))
         values = vars(self)
         values |= {name: one.default for name, one in FIELDS.items()}
         values |= {"settings": ProtocolSettings(), "given_keys": frozenset()}
@@ -227,6 +232,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         path = as_path(path)
         keys = resolve_paths(parse.read_toml(path), path.parent)
         where = path.name if path.name.isprintable() else short_repr(path.name)
+        follow_edits(protocol or keys.get("protocol"), sys._getframe(1))
         start = cls()
         if "from" in keys:
             name = parse.text(keys.pop("from"), f"{where}: from")
@@ -258,6 +264,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
         `replace(**{"nemesis.bounded": "no"})` changes one key of a table.
         """
+        if "protocol" in keys:
+            follow_edits(keys["protocol"], sys._getframe(1))
         return self._draft()._set(("", keys))
 
     def with_settings(self, settings: Iterable[str]) -> "Scenario":
@@ -602,7 +610,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def _draft(self, **values: object) -> "Scenario":
         """Return a copy that may still be changed: it has computed nothing from its keys."""
         scenario = self.__class__.__new__(self.__class__)
-        vars(scenario).update(self.__getstate__(), **values)
+        vars(scenario).update(self.__getstate__(), _origin=self._origin, **values)
+        if self._origin is not None and (name := self._origin.new_name()):
+            vars(scenario).update(protocol=name, _origin=Origin.of(name))
         return scenario
 
     def _follow_code(self) -> None:
@@ -742,6 +752,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         values, given = vars(self), self.parse(keys, where)
         values |= {name: value for name, value in given.items() if name in FIELDS}
         values["given_keys"] |= {name.removesuffix("_us") for name in given}
+        if "protocol" in given:
+            values["_origin"] = Origin.of(self.protocol)
         self._follow_code()
         protocol = self.definition
         declared, settings = declared_keys(protocol.settings_type), vars(self.settings) | given
@@ -757,6 +769,8 @@ def as_scenario(
     """Return the scenario that an argument of any command or function names: a preset, else a
     built-in bug, else a file. For the other arguments, see `Scenario.load`.
     """
+    if isinstance(given, Scenario) and given._origin is not None and given._origin.new_name():
+        given = given._draft()  # a scenario keeps its files when the directory changes
     if isinstance(given, Scenario) and protocol is None and not settings:  # as in each run
         given._follow_code()
         return given
@@ -808,9 +822,18 @@ def with_keywords(
     given: object, keys: dict[str, object], function: Callable[..., Any], *more: str
 ) -> Scenario:
     """Return the scenario of a call. Keywords that the function lacks are keys, as with `--set`."""
-    if not keys:
-        return as_scenario(given)
+    caller = _caller_of(function)
     protocol = keys.pop("protocol", None)
+    if protocol is not None:
+        follow_edits(protocol, caller)
+    elif isinstance(given, Scenario):
+        if given._origin is not None:
+            follow_edits(given.protocol, caller, may_reload=False)
+    else:
+        given = as_scenario(given)
+        follow_edits(given.protocol, caller)
+    if protocol is None and not keys:
+        return as_scenario(given)
     # A file may need its protocol to be read, and has the keys that this protocol needs.
     if isinstance(given, Scenario) or given in Scenario.names():
         scenario = as_scenario(given)
@@ -818,6 +841,13 @@ def with_keywords(
         scenario, protocol = as_scenario(given, protocol=protocol), None
     with listing_arguments(function, *more):
         return with_protocol(scenario, protocol, (f"{function.__name__}: ", keys))
+
+
+def _caller_of(function: Callable[..., Any]) -> FrameType | None:
+    frame: FrameType | None = sys._getframe(2)
+    while frame is not None and frame.f_code.co_name != function.__name__:
+        frame = frame.f_back
+    return frame and frame.f_back
 
 
 @contextmanager

@@ -2,9 +2,10 @@
 
 import json
 import math
+import sys
 import time
 import warnings
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Mapping
 from concurrent.futures import Executor
 from contextlib import closing, contextmanager, suppress
 from functools import partial
@@ -24,6 +25,7 @@ from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import InputError, short_repr
 from paxos_des.names import NodeId, did_you_mean
 from paxos_des.scenario import parse
+from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.scenario import Scenario, pluralize, with_keywords
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.search.failures import Failure
@@ -157,10 +159,8 @@ def sweep(
     """
     keys = {key: settings.pop(key) for key in [*settings] if not did_you_mean(key, SETTINGS, 0.8)}
     if vary is None:
-        lists = {key: one for key, one in keys.items() if isinstance(one, list | tuple | range)}
-        example = short_repr(lists or {"drop": [0, 0.1]})
-        message = f"sweep: expected the varied keys as the first argument, as in sweep({example})"
-        raise InputError(message)
+        raise _nothing_varied(keys)
+    follow_edits(isinstance(vary, Mapping) and vary.get("protocol"), sys._getframe(1))
     scenario = common_scenario(
         vary, lambda one: with_keywords(scenario, {"protocol": one} | keys, sweep, *SETTINGS)
     )
@@ -216,6 +216,13 @@ def sweep(
     for sentence in (*untested, *cautions(points, table, wanted, extend)):
         warnings.warn(sentence, UntestedWarning, stacklevel=2)
     return table
+
+
+def _nothing_varied(keys: Mapping[str, object]) -> InputError:
+    lists = {key: one for key, one in keys.items() if isinstance(one, list | tuple | range)}
+    example = short_repr(lists or {"drop": [0, 0.1]})
+    message = f"sweep: expected the varied keys as the first argument, as in sweep({example})"
+    return InputError(message)
 
 
 def _finished(rows: list[Row], task: Task) -> list[Row]:

@@ -1,5 +1,6 @@
 """`scenarios`: legal scenarios that Hypothesis draws, around the keys that the user has fixed."""
 
+import sys
 from functools import cache
 from operator import itemgetter
 from typing import TypeVar
@@ -9,6 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck
 
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.drawing.scenario_space import Keys
@@ -29,6 +31,7 @@ def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
     """
     if fixed.keys() & {"acceptors_max", "leaders_max"}:
         fixed = compat("old_strategies").without_maximums(fixed)
+    follow_edits(fixed.get("protocol"), sys._getframe(1))
     drawn = {key: one for key, one in fixed.items() if isinstance(one, st.SearchStrategy)}
     skip_own_constants()
     return independent(_scenarios(drawn, fixed))

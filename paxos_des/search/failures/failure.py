@@ -16,6 +16,7 @@ Failure files may come from strangers. The only other file that is opened is the
 under the rule of `trust`, and the size of what they ask for is limited.
 """
 
+import sys
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Iterator, Mapping
@@ -52,6 +53,7 @@ from paxos_des.cluster.run import Run, better_fit, require_simulated, simulate
 from paxos_des.errors import FailureError, ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.scenario.user_code import is_library_file
@@ -326,6 +328,8 @@ class Failure:
         """
         with expecting("failure", path := as_path(path)):
             document = with_code(read_document(path), code or {})
+        if isinstance(keys := document.get("scenario"), Mapping):
+            follow_edits(keys.get("protocol"), sys._getframe(1))
         return cls.from_dict(document, short_path(path), folder=path.resolve().parent, trust=trust)
 
     @classmethod

@@ -43,6 +43,7 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import IdleSettings
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact, warn_of_unused_classes
 from paxos_des.errors import InputError, NotSimulatedError, describe_input, mismatch
+from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario, listing_arguments, pluralize, with_keywords
 from paxos_des.search.failures import Failure, check_size
@@ -158,6 +159,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
     is_default = isinstance(scenario, Unnamed | None) and strategy == DEFAULT
     if scenario is None:
+        follow_edits(keys.get("protocol"), sys._getframe(1))
         with listing_arguments(fuzz):
             scenario = Unnamed(keys.pop("protocol", None), keys, "fuzz: ").scenario(strategy)
     elif isinstance(scenario, Unnamed):
