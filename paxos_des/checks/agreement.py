@@ -14,7 +14,7 @@ from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import NOOP, Command, Slot
 from paxos_des.node.runtime.events import InstallEvent, SnapshotEvent
-from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.node.runtime.logs import describe_slot, log_and_index
 from paxos_des.node.values import same_value
 from paxos_des.sim.events import CompleteEvent, LearnEvent
 
@@ -37,6 +37,21 @@ class LearnedValues:
     def is_unused(self) -> bool:
         """Whether the protocol need not report learned values, and has reported none."""
         return self._is_optional and not self.by
+
+    @property
+    def has_private_logs(self) -> bool:
+        """Whether several nodes have learned values, but no two of them in the same log. A slot
+        that is not a number counts as a log of its own.
+        """
+        if not self._is_optional:
+            return False
+        owners: dict[object, NodeId] = {}
+        for node, slots in self.by.items():
+            for slot in slots:
+                log, index = log_and_index(slot)
+                if owners.setdefault(log if type(index) is int else slot, node) != node:
+                    return False
+        return len(set(owners.values())) > 1
 
     @property
     def has_command(self) -> bool:
@@ -78,7 +93,9 @@ class Agreement(Check):
 
     @property
     def verdict(self) -> Verdict:
-        return "not checked" if self._learned.is_unused else super().verdict
+        if self.violation is None and (self._learned.is_unused or self._learned.has_private_logs):
+            return "not checked"
+        return super().verdict
 
     def _on_snapshot(self, entry: SnapshotEvent) -> None:
         first = self._snapshots.setdefault(entry.slot, entry)

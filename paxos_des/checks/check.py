@@ -183,6 +183,24 @@ class NoErrors(Check):
             self.on_violation()
 
 
+class Unevaluated(Check):
+    """Stands for a check that the protocol declares, but that the run could not evaluate."""
+
+    def __init__(self, name: str, reason: str) -> None:
+        self.name = name  # type: ignore[misc] # of this check, not the class
+        self.reason = reason
+
+    def observers(self) -> Observers:
+        return {}
+
+    @property
+    def verdict(self) -> Verdict:
+        return "unknown"
+
+    def why_unknown(self) -> str:
+        return self.reason
+
+
 class VoterSet(NamedTuple):
     """Nodes of which enough have to be up."""
 
@@ -225,6 +243,7 @@ class CheckContext(msgspec.Struct, frozen=True, kw_only=True):
     has_old_role_rules: bool = False  # see the key `role_rules`
     has_old_record_rules: bool = False  # see the key `record_rules`
     has_old_bug: bool = False  # see the key `mutant_rules`
+    has_requests: bool = True
     needs_answer: bool = False
     """Whether only an answer shows progress. A hosted library learns commands even if its adapter
     fails before each reply.

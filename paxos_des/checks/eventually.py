@@ -45,7 +45,7 @@ class Eventually(Check):
 
     def __init__(self, name: str, deadline_us: int | None, outcome: Verdict | None = None) -> None:
         self.name = name  # type: ignore[misc] # of this check, not the class
-        self.outcome: Verdict = "not checked" if deadline_us is None else outcome or "unknown"
+        self.outcome: Verdict = outcome or ("not checked" if deadline_us is None else "unknown")
         self.reason = "a violation of another check ended the run"  # until it is judged
         if outcome is not None:  # of a saved trace
             self.reason = "the run did not decide it, and a trace cannot (`run` says why)"

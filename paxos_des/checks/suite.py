@@ -10,6 +10,7 @@ from paxos_des.checks.check import (
     CheckContext,
     NoErrors,
     Observers,
+    Unevaluated,
     Verdict,
     Violation,
     ignore,
@@ -23,8 +24,8 @@ from paxos_des.checks.replicas import ExactlyOnce, InOrderApply
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
-from paxos_des.sim.events import LearnEvent, SendEvent
-from paxos_des.sim.trace import observe_all_data
+from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
+from paxos_des.sim.trace import Trace, observe_all_data
 from paxos_des.support.lazy_imports import lazy_getattr
 
 _BUILT_IN: dict[str, Literal["common", "paxos", "final"]] = {
@@ -48,6 +49,7 @@ LAWS = ("one-value-per-ballot", "true-promises", "safe-proposals", "learned-vote
 """The checks that take their place in `safety`. They run only if they are selected."""
 SAFETY = "safety"
 """The name for all checks that every safe variant of a protocol passes."""
+_SEVERITY: tuple[Verdict, ...] = ("not checked", "ok", "unknown", "violated")
 
 
 # It was released under this path.
@@ -72,6 +74,7 @@ class Suite:
     """The checks of one run or saved trace that can judge any protocol. A subclass adds others."""
 
     _obstacles: Obstacles | None = None
+    _added: tuple[Check, ...] = ()
     laws: tuple[str, ...] = ()  # further checks that it has
 
     def __init__(self, context: CheckContext, selection: Selection) -> None:
@@ -88,8 +91,9 @@ class Suite:
             _validate(names, (*CHECKS, *laws, *known))
             checks = [check for check in checks if check.name not in known]
             checks = [check for check in (*checks, *further) if check.name in names]
+        self._known = known
         self._errors = NoErrors(known=known)
-        self.checks = (*checks, self._errors)
+        self.checks: tuple[Check, ...] = (*checks, self._errors)
         # The order matters. What several checks share is updated before they are called; slots are
         # dropped after all checks have seen that they are truncated.
         self._observers = [self._evidence.observers()] if keeps_evidence else []
@@ -109,11 +113,13 @@ class Suite:
     def _make_checks(self, context: CheckContext) -> list[Check]:
         """Return the checks that have something to judge. Others are "not checked"."""
         learned, watermark, evidence = self._learned, self._watermark, self._evidence
-        awaits_slots = context.scarce_slots is not None
+        may_lack_answers = context.scarce_slots is not None or not context.has_requests
         checks: list[Check] = [
             Agreement(learned, watermark, evidence),
             NeverUnlearned(learned, evidence),
-            SomethingChosen(learned, needs_answer=context.needs_answer, awaits_slots=awaits_slots),
+            SomethingChosen(
+                learned, needs_answer=context.needs_answer, awaits_slots=may_lack_answers
+            ),
         ]
         if exactly_once := self._make_exactly_once(context):
             checks.append(exactly_once)
@@ -142,12 +148,34 @@ class Suite:
 
     def observe(self, observers: defaultdict[type, list[Callable[[Any], None]]]) -> None:
         """Add the functions of the checks to the observers of a trace."""
-        for functions in self._observers:
-            for key, function in functions.items():
-                if key is SendEvent:
-                    observe_all_data(observers, function)
-                else:
-                    observers[key].append(function)
+        _connect(self._observers, observers)
+
+    def is_selected(self, name: str) -> bool:
+        return name in self._names
+
+    def add(self, check: Check, trace: Trace | None = None) -> None:
+        """Add a check. After `observe`, it needs the `trace`. Checks with the same name share the
+        worst of their verdicts.
+        """
+        self.checks += (check,)
+        self._added += (check,)
+        observers = check.observers()
+        if ErrorEvent in observers:
+            self._known.append(check.name)
+        self._observers.append(observers)
+        if trace is not None:
+            _connect([observers], trace.observers)
+
+    @property
+    def added_verdicts(self) -> dict[str, Verdict]:
+        """The verdicts of added checks that a saved trace could not decide from its entries."""
+        names = [one.name for one in self._added if not isinstance(one, Linearizability)]
+        return {name: self.verdicts[name] for name in names if self.verdicts[name] != "not checked"}
+
+    @property
+    def unevaluated(self) -> dict[str, str]:
+        """The declared checks that the run could not evaluate, each with the reason."""
+        return {one.name: one.reason for one in self._added[::-1] if isinstance(one, Unevaluated)}
 
     def stop_on_violation(
         self, stop: Callable[[], object], names: Collection[str] | None = None
@@ -203,7 +231,10 @@ class Suite:
         if self._names is not self._usual:
             verdicts |= dict.fromkeys(self._names, "not checked")
         for check in self.checks:
-            if check.name in self._names or check.violation is not None:
+            if check in self._added:
+                before = verdicts.get(check.name, "not checked")
+                verdicts[check.name] = max(before, check.verdict, key=_SEVERITY.index)
+            elif check.name in self._names or check.violation is not None:
                 verdicts[check.name] = check.verdict
         if self._errors.gap is not None:
             verdicts |= {name: "unknown" for name, one in verdicts.items() if one == "ok"}
@@ -213,13 +244,27 @@ class Suite:
         """Return the reason of each check that is "unknown" among these `verdicts` of the suite."""
         if "unknown" not in verdicts.values():
             return {}
-        checks = {check.name: check for check in self.checks}
+        checks = {check.name: check for check in self.checks if check.verdict == "unknown"}
         unknown = (name for name, one in verdicts.items() if one == "unknown")
-        return {name: self.gap or checks[name].why_unknown() for name in unknown}
+        reasons = self.unevaluated
+        return {
+            name: self.gap or reasons.get(name) or checks[name].why_unknown() for name in unknown
+        }
 
     @property
     def verdict(self) -> Verdict:
         return worst(self.verdicts.values())
+
+
+def _connect(
+    checks: list[Observers], observers: defaultdict[type, list[Callable[[Any], None]]]
+) -> None:
+    for functions in checks:
+        for key, function in functions.items():
+            if key is SendEvent:
+                observe_all_data(observers, function)
+            else:
+                observers[key].append(function)
 
 
 def _validate(names: Collection[str], known: tuple[str, ...]) -> None:

@@ -101,7 +101,7 @@ def _check_trace(
     lacks_model = (
         "linearizability" in header.checks
         and verdicts["linearizability"] == "not checked"
-        and scenario.protocol != header.protocol
+        and (scenario.protocol != header.protocol or header.own_model is not None)
     )
     # A variant that is not registered may have brought them. Classes bring only invariants.
     unknown = (name for name in header.checks if name not in (*CHECKS, *suite.verdicts))

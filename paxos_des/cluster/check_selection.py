@@ -140,7 +140,11 @@ def make_saved_suite(
     if callable(context.replica):
         model = _model_for_trace(context.replica, protocol.declared.operations, version)
         context = msgspec.structs.replace(context, replica=model)
-    return protocol.make_suite(scenario, context, selection)
+    suite = protocol.make_suite(scenario, context, selection)
+    for name, outcome in (eventually or {}).items():
+        if name in CHECKS and name in checks:  # it includes a check that an instance declared
+            suite.add(Eventually(name, deadline_us, "ok" if outcome == "ok" else "unknown"))
+    return suite
 
 
 def _model_for_trace(

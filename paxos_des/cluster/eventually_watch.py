@@ -53,9 +53,10 @@ class EventuallyWatch:
     def __init__(self, cluster: "Cluster", deadline_us: int) -> None:
         scenario = cluster.scenario
         self._cluster, self._env, self._deadline_us = cluster, cluster.env, deadline_us
-        self._functions = {
-            one: further_arguments(one) for one in scenario.definition.declared.eventually
-        }
+        self._functions: dict[Property, tuple[object, ...]] = {}  # each with its dict, if any
+        self._checks: dict[Property, str] = {}
+        for function in scenario.definition.declared.eventually:
+            self.add(function, invariant_name(function))
         self._healed_us = 0 if scenario.nemesis is None else scenario.nemesis.until_us
         ends_us = (rule.until_us or 0 for rule in scenario.random_failures)
         failed_us = scenario.failed_at_us if scenario.may_fail_nodes else 0
@@ -72,6 +73,11 @@ class EventuallyWatch:
         cluster.roster.watch(self._call_functions)
         cluster.stop_condition.is_decided = self.is_decided
         self._wake_at(0)
+
+    def add(self, function: Property, check: str) -> None:
+        """Watch a function, whose failure violates this check."""
+        self._functions[function] = further_arguments(function)
+        self._checks[function] = check
 
     def is_decided(self) -> bool:
         """Whether a longer run would have the same verdicts."""
@@ -91,8 +97,7 @@ class EventuallyWatch:
             return dict.fromkeys(selected, "unknown")
         self.has_judged = bool(self._held or self._errors)
         verdicts: dict[str, Verdict] = dict.fromkeys(selected, "ok")
-        for function in self._functions:
-            name = invariant_name(function)
+        for function, name in self._checks.items():
             if function not in self._held and verdicts.get(name) == "ok":
                 verdicts[name] = "violated" if function in self._errors else "unknown"
                 if function in self._errors:

@@ -299,8 +299,10 @@ def header_of(
     schedule: Iterable[Choice],
     verdicts: Mapping[str, Verdict],
 ) -> TraceHeader:
-    has_model = callable(scenario.definition.check_context(scenario).replica)
     checks = tuple(name for name, verdict in verdicts.items() if verdict != "not checked")
+    replica = scenario.definition.check_context(scenario).replica
+    is_on_instance = replica == "none" and "linearizability" in checks
+    has_model = callable(replica) or is_on_instance
     schedule = tuple(schedule)
     return TraceHeader(
         TRACE_FORMAT,

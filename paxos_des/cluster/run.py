@@ -315,6 +315,7 @@ class Run:
         self.verdicts: dict[str, Verdict] = suite.verdicts
         self.reasons: dict[str, str] = suite.reasons(self.verdicts)
         self.gap: str | None = suite.gap
+        self._unevaluated = suite.unevaluated
         if "violated" in self.verdicts.values():
             repeat = partial(self._simulate, "nothing")
             if gap := program_hooks().gap_behind(cluster, suite.violations[0], repeat):
@@ -418,6 +419,8 @@ class Run:
 
     def _trace_of(self, done: _Finished) -> RunTrace:
         header = header_of(self.scenario, self.seed, self.overrides, self.verdicts)
+        if added := done.suite.added_verdicts:
+            header = msgspec.structs.replace(header, eventually={**header.eventually, **added})
         if done.cluster.roster.has_recovery:
             header = msgspec.structs.replace(header, version=VERSION_WITH_RECOVERY)
         elif done.cluster.roster.has_logs:

@@ -23,6 +23,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.contact import describe_activity, why_clients_are_missing, why_no_contact
 from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
+from paxos_des.cluster.instance_checks import InstanceChecks
 from paxos_des.errors import AT_END, InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
@@ -73,6 +74,10 @@ class Simulation:
         self._has_ended = False  # the block has
         self.no_contact: str | None = None  # see `Run`; `finish` sets it
         self._guard = Guard(self.cluster, is_quiet=is_quiet) if scenario.has_user_code else None
+        self._instance_checks: InstanceChecks | None = None
+        if self._guard is not None:
+            self._instance_checks = InstanceChecks(self.cluster, self.suite)
+            self.cluster.roster.on_started = self._instance_checks.adopt
 
     def __enter__(self) -> Self:
         self._require_nodes()
@@ -208,6 +213,8 @@ class Simulation:
         self._judge_undecided()
         self._report_changed_histories()
         self.cluster.end()
+        if self._instance_checks is not None:
+            self._instance_checks.finish()
         self.suite.finish(self.env.now)
         for check in self.suite.checks if self._guard is not None else ():
             if isinstance(check, SomethingChosen) and check.verdict == "unknown":
@@ -317,6 +324,7 @@ class Simulation:
         with self._ending():
             self.cluster.break_cycles()
         self.suite.break_cycles()
+        self.cluster.roster.on_started = None
         if self._guard is not None:
             self._guard.break_cycles()
 

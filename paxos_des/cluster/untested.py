@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from paxos_des.checks.suite import LAWS
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.cluster import forbidden_calls, once_per_scenario
+from paxos_des.cluster.unused_members import unused_members
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.names import did_you_mean, invariant_name
 from paxos_des.node.runtime.own_methods import listed_in_eventually, place_of_use
@@ -34,8 +35,23 @@ def unused_classes(scenario: Scenario) -> tuple[str, ...]:
         return ()
 
 
+@once_per_scenario
+def unused_code(scenario: Scenario) -> tuple[str, ...]:
+    """Return `unused_classes`, and a sentence for each member that no scenario could use."""
+    sentences, protocol = unused_classes(scenario), scenario.definition
+    for kind in dict.fromkeys(protocol.classes):
+        sentences += unused_members(kind, is_role=not protocol.kinds)
+    for kind in scenario._origin.redefined if scenario._origin else ():
+        sentence = (
+            f"this scenario runs a newer class named {kind.__name__} than the one it was given: "
+            "create the scenario again, or give each class its own name"
+        )
+        sentences += (sentence,)
+    return sentences
+
+
 def warn_of_unused_classes(scenario: Scenario) -> None:
-    for sentence in (*unused_classes(scenario), *_unused_sizes(scenario)):
+    for sentence in (*unused_code(scenario), *_unused_sizes(scenario)):
         warnings.warn(sentence, UntestedWarning, stacklevel=3)
 
 
@@ -96,10 +112,10 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
         why = unbounded if bounded == "no" else f"{unbounded}, or {scheduled}"
         return f"{why} (use --set nemesis.bounded=yes --strategy random-delays)"
     return {
-        "agreement": "no node called learned",
+        "agreement": "no node called learned, or no two nodes for the same log",
         "stable-history": "no node called learned",
         "durability": "it cannot read what the nodes store, or on_restart does not call super()",
         **dict.fromkeys(LAWS, "the laws cannot read your own types of messages"),
         "exactly-once": "no replica applies commands, or it cannot tell what your answers mean",
-        "linearizability": "there is no state_machine or model",
+        "linearizability": "there is no state_machine or model, or no request got a response",
     }.get(check, "the scenario has nothing that it could judge")

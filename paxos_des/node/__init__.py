@@ -11,7 +11,7 @@ from typing import Any, ClassVar, NamedTuple, Self, cast
 
 from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.host import DrawingHost, FullHost, Host
-from paxos_des.node.newer_members import default_of, gives_way
+from paxos_des.node.newer_members import default_of, gives_way, inherit_from_mixins
 from paxos_des.node.params import has_params, params_of_new_node
 from paxos_des.node.storage import KEPT_WRITES, Change, Storage, StoredLog, StoredMap, Write
 
@@ -143,6 +143,10 @@ class Node:
     wall_clock = cast("float", gives_way(property(lambda node: node.host.wall_us() / 1_000_000)))
     on_nothing: Any = None
     """A method without parameters that is called when an adversarial pump has no message."""
+
+    def __init_subclass__(cls, **options: Any) -> None:  # noqa: ANN401 - those of other bases
+        super().__init_subclass__(**options)
+        inherit_from_mixins(cls, Node)
 
     def __new__(cls, *_: Any, **__: Any) -> Self:  # noqa: ANN401 - those of the subclass
         node = super().__new__(cls)

@@ -1,7 +1,7 @@
 """Newer members of `Node`, which give way to a user's attribute of the same name."""
 
 import dis
-from inspect import unwrap
+from inspect import isfunction, unwrap
 from itertools import pairwise
 from types import CodeType
 from typing import Any, TypeVar, cast
@@ -24,6 +24,24 @@ def gives_way(member: T) -> T:
 def default_of(value: Any) -> Any:  # noqa: ANN401 - of the attribute's type
     """Return the default of a class attribute, which gives way in the same manner."""
     return _NewerMember(staticmethod(value))
+
+
+def inherit_from_mixins(kind: Any, owner: type) -> None:  # noqa: ANN401 - a node class
+    """Keep the empty defaults of `owner` from hiding the checks of a mixin that comes after it, as
+    in `class Server(Node, Checks)`. A model comes with the operations that it is written for.
+    """
+    mixins = super(owner, kind)
+    invariants, model = getattr(mixins, "invariants", ()), getattr(mixins, "model", None)
+    names = []
+    if isinstance(invariants, list | tuple) and invariants and all(map(isfunction, invariants)):
+        names.append("invariants")
+    if isfunction(model) and model.__code__.co_varnames[:1] != ("self",):
+        names += "model", "operations"
+    for name in names:
+        first, *later = (base for base in kind.__mro__ if name in vars(base))
+        # With several unrelated mixins, the run reports that their checks are hidden.
+        if first is owner and later and set(later) <= set(later[0].__mro__):
+            setattr(kind, name, vars(later[0])[name])
 
 
 class _NewerMember:

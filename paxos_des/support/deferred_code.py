@@ -45,6 +45,15 @@ def signature_of(
     return inspect.signature(function, follow_wrapped=follow_wrapped, **_OPTIONS)
 
 
+def accepts(function: Callable[..., object], count: int) -> bool:
+    """Return whether a function can be called with this many positional arguments."""
+    try:
+        signature_of(function).bind(*[None] * count)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
 def finish_lazy_imports(module: object) -> None:
     """Import what a module has left for later with `lazy import`, of Python 3.15."""
     lazy = getattr(types, "LazyImportType", None)

@@ -8,7 +8,7 @@ import gc
 import sys
 from collections.abc import Hashable, Iterator
 from contextlib import suppress
-from functools import cached_property, partial, partialmethod
+from functools import cached_property, partial, partialmethod, singledispatchmethod
 from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import find_spec, resolve_name
 from pathlib import Path
@@ -22,7 +22,7 @@ from paxos_des.support.code_caches import code_cache
 
 _HOLDERS = (
     tuple, list, dict, set, frozenset, CellType, MethodType, staticmethod, classmethod, property,
-    cached_property, partial, partialmethod,
+    cached_property, partial, partialmethod, singledispatchmethod,
 )  # fmt: skip
 _LOOKUPS = frozenset((
     "getattr", "dir", "vars", "__dict__", "__getattribute__", "getmembers", "attrgetter",

@@ -6,7 +6,7 @@ from contextlib import closing, contextmanager
 from dataclasses import replace
 from functools import cached_property
 
-from paxos_des.checks.check import Violation
+from paxos_des.checks.check import Violation, describe_reasons
 from paxos_des.checks.suite import FINAL_CHECKS
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
@@ -122,6 +122,8 @@ def assert_safe(run: Run) -> None:
     refuse_gap(run)
     if not is_in_test():
         warn_of_no_contact(scenario, run.no_contact)
+        if run._unevaluated:
+            warnings.warn(describe_reasons(run._unevaluated), UntestedWarning, stacklevel=2)
 
 
 def assert_histories_agree(run: Run) -> None:

@@ -13,7 +13,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.faults.lasting_faults import spare_nodes
 from paxos_des.cluster.idle_settings.watch import IdleSettings
-from paxos_des.cluster.untested import UntestedWarning, mark_hint, unused_classes, why_skipped
+from paxos_des.cluster.untested import UntestedWarning, mark_hint, unused_code, why_skipped
 from paxos_des.errors import ScenarioError
 from paxos_des.node.runtime.roster import ENDS_RECOVERY, never_recovers
 from paxos_des.scenario.nemesis_config import NemesisConfig
@@ -134,7 +134,7 @@ class Tally:
             self.answered.add(verdicts.get("something-chosen") != "unknown")
         if scenario.definition.declared.has_programs and len(scenario.node_names) > 1:
             self.no_contact[no_contact] += 1
-        unused = set(unused_classes(scenario))
+        unused = set(unused_code(scenario))
         self.unused[scenario.protocol] = self.unused.get(scenario.protocol, unused) & unused
         if scenario.liveness_deadline_us is not None:
             is_skipped = verdicts.get("liveness") == "not checked"

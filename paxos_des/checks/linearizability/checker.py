@@ -159,6 +159,7 @@ class Linearizability(Check):
         self._history: list[_Operation] | None = []
         self._open: dict[tuple[NodeId, int], _Operation] = {}
         self._history_max = history_max
+        self._has_response = False
         self._result: LinearizabilityResult | None = None
 
     def observers(self) -> Observers:
@@ -196,6 +197,8 @@ class Linearizability(Check):
     @property
     def verdict(self) -> Verdict:
         self.conclude()
+        if not self._has_response and self.violation is None:
+            return "not checked"
         return "ok" if self._result is None else self._result.verdict
 
     def why_unknown(self) -> str:
@@ -228,6 +231,7 @@ class Linearizability(Check):
 
     def _on_complete(self, entry: CompleteEvent) -> None:
         self._witness.on_complete(entry)
+        self._has_response |= entry.outcome == "ok"
         if self.violation is None:
             self._result = None  # that of an earlier search says nothing about this answer
         command_id = (entry.command.client, entry.command.sequence)

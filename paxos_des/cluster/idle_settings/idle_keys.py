@@ -300,7 +300,7 @@ def _general_rules(it: Scenario) -> list[_Rule]:
         (_OF_CLIENTS, "no client sends a request", asks),
         (("clients",), "no client sends a request", not it.clients or asks),
         (("liveness_deadline",), "no client sends a request",
-         not is_own or bool(it.definition.declared.eventually) or asks),
+         not is_own or bool(it.definition.declared.eventually) or asks is True or _has_goal),
         (("interarrival_min", "interarrival_max"), 'it needs arrivals = "open"',
          it.arrivals == "open"),
         (("request_timeout_max",), 'it needs client_retries = "on"',
@@ -399,6 +399,10 @@ def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> 
 
 def _is_bounded(cluster: Cluster) -> bool:
     return cluster.nemesis is None or cluster.nemesis.bounded
+
+
+def _has_goal(cluster: Cluster) -> bool:
+    return cluster.eventually is not None or _has_asked(cluster)
 
 
 def _has_judged(cluster: Cluster) -> bool:

@@ -12,6 +12,7 @@ from pathlib import Path
 from types import CodeType, FunctionType, UnionType
 from typing import Any, NamedTuple, get_args
 
+from paxos_des.names import is_of_package
 from paxos_des.node import Request
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import annotated_names
@@ -42,6 +43,7 @@ class MemberUse(NamedTuple):
     is_in_method: bool  # of the node's class
     is_sure: bool  # `X` is known or named as the node
     is_likely: bool  # that, or no other object has such a member
+    is_of_base: bool  # `X` is `super()` or a built-in class
 
 
 class NodeCode:
@@ -90,8 +92,27 @@ class NodeCode:
                     code, is_in_method = function.code, function.method is not None
                     line = step.positions and step.positions.lineno
                     place = f"{Path(code.co_filename).name}, line {line}"
-                    found.append(MemberUse(place, code.co_name, is_in_method, is_sure, is_likely))
+                    how = is_in_method, is_sure, is_likely, _is_base(owner, step, code)
+                    found.append(MemberUse(place, code.co_name, *how))
         return found
+
+    def reads(self, name: str) -> bool:
+        """Return whether the code reads a member of the node, other than to add to it."""
+        for function in self._naming(name):
+            if function.method in ("__eq__", "__hash__", "__repr__"):  # as of a dataclass
+                continue
+            reads: list[Instruction] = []
+            for step, (member, _, owner) in function.references():
+                if owner and owner.name == name and member in ("append", "extend", "insert"):
+                    del reads[-1:]
+                elif owner and member == name and self._may_be_node(owner):
+                    if step.opname == "STORE_ATTR":  # as in `self.NAME = [*self.NAME, item]`
+                        reads = [read for read in reads if _line(read) < _line(step)]
+                    else:
+                        reads.append(step)
+            if reads:
+                return True
+        return False
 
     def _may_be_node(self, owner: Reference) -> bool:
         is_class = any(owner.value is one for one in self._kind.__mro__)
@@ -158,6 +179,15 @@ class NodeCode:
 
 
 node_code: Callable[..., NodeCode] = code_cache(maxsize=256)(NodeCode)
+
+
+def _line(step: Instruction) -> int:
+    return (step.positions and step.positions.lineno) or 0
+
+
+def _is_base(owner: Reference, step: Instruction, code: CodeType) -> bool:
+    is_super = step.opname == "LOAD_SUPER_ATTR" or (not owner.name and "super" in code.co_names)
+    return is_super or (isinstance(owner.value, type) and is_of_package(owner.value))
 
 
 def _methods_of(classes: list[type]) -> dict[FunctionType, tuple[type, str]]:

@@ -13,11 +13,12 @@ from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request, wake_loop
+from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.events import PrimaryEvent
 from paxos_des.node.runtime.node_code import MemberUse, node_code
 from paxos_des.support.code_caches import code_cache
-from paxos_des.support.deferred_code import signature_of
-from paxos_des.support.reachable_code import code_of, nested_code
+from paxos_des.support.deferred_code import accepts
+from paxos_des.support.reachable_code import code_of, names_used_by, nested_code
 
 
 class OwnMethods(NamedTuple):
@@ -31,8 +32,32 @@ class OwnMethods(NamedTuple):
 def own_methods(kind: type) -> OwnMethods:
     return OwnMethods(
         has_run=_has_method(kind, "run", 0) and not _is_run_a_helper(kind),
-        has_on_request=_has_method(kind, "on_request", 1) and not uses_member(kind, "on_request"),
+        has_on_request=_has_method(kind, "on_request", 1) and not _is_on_request_a_helper(kind),
     )
+
+
+def calls_on_request(kind: type) -> bool:
+    """Return whether a class calls its own `on_request`, and not only that of its base class."""
+    return any(use.is_likely and not use.is_of_base for use in _uses(kind, "on_request"))
+
+
+def _is_on_request_a_helper(kind: type) -> bool:
+    """Tell a helper from a handler that the class calls again to retry a request. With a handler,
+    the class gets requests in no other way, and passes them on to the built-in leader.
+    """
+    if not calls_on_request(kind):
+        return False
+    own = [vars(base) for base in kind.__mro__ if not is_of_package(base)]
+    if _refers_to(kind, messages.Request) or reads_member(kind, "command"):
+        return True
+    if any("_on_request" in members for members in own):
+        return True
+    for function in code_of(kind).functions:
+        names = set(names_used_by(function.__code__))
+        calls_base = not names.isdisjoint(("super", "Leader")) and "on_request" in names
+        if "_on_request" in names or (calls_base and function.__name__ == "on_request"):
+            return False
+    return not any(use.is_of_base for use in _uses(kind, "on_request"))
 
 
 def _is_run_a_helper(kind: type) -> bool:
@@ -46,11 +71,7 @@ def _is_run_a_helper(kind: type) -> bool:
 def _has_method(kind: type, name: str, arguments: int) -> bool:
     if not any(name in vars(one) for one in kind.__mro__ if not is_of_package(one)):
         return False
-    try:
-        signature_of(getattr(kind, name)).bind(kind, *[None] * arguments)
-    except (TypeError, ValueError):
-        return False
-    return True
+    return accepts(getattr(kind, name), 1 + arguments)
 
 
 def wakes_loops(kind: type) -> bool:
@@ -72,6 +93,11 @@ def _uses(kind: type, name: str) -> list[MemberUse]:
 def uses_member(kind: type, name: str) -> bool:
     """Return whether the nodes of a class are likely to use a member."""
     return place_of_use(kind, name) is not None
+
+
+@code_cache(maxsize=1024)
+def reads_member(kind: type, name: str) -> bool:
+    return node_code(kind).reads(name)
 
 
 def place_of_use(kind: type, name: str) -> str | None:
@@ -110,6 +136,16 @@ def groups_receiving_requests(kinds: Mapping[str, type[Node]]) -> tuple[str, ...
         with_processes = groups_with_processes(kinds)
         found = [group for group in with_processes if _may_reply_to_requests(kinds[group])]
     return tuple(found)
+
+
+@code_cache(maxsize=256)
+def decides_without_clients(kinds: tuple[type[Node], ...]) -> bool:
+    """Return whether a protocol reports decisions, and has no code that serves requests."""
+    for kind in kinds:
+        has_handler = kind.on_request is not Node.on_request
+        if has_handler or _takes_requests(kind) or _may_reply_to_requests(kind):
+            return False
+    return any(calls(kind, "learned") for kind in kinds)
 
 
 def groups_with_processes(kinds: Mapping[str, type[Node]]) -> tuple[str, ...]:

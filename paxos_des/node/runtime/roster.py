@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from functools import lru_cache
+from inspect import isfunction
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import (
@@ -19,8 +20,10 @@ from paxos_des.node.runtime.mistakes import refuse_result
 from paxos_des.node.runtime.platform import Platform
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.own_errors import raise_unless_users
+from paxos_des.support.references import undecorated
 
 if TYPE_CHECKING:
+    from paxos_des.node import Node
     from paxos_des.node.runtime.runtime import Runtime
 
 
@@ -76,6 +79,9 @@ class Roster:
         self.links: Mapping[NodeId, Collection[NodeId]] | None = None
         # Each with its dict, if it wants one.
         self.invariants: dict[Callable[..., object], tuple[Any, ...]] = {}
+        # The node of each invariant that applies only while one incarnation is up.
+        self._owners: dict[Callable[..., object], NodeId] = {}
+        self.on_started: Callable[[Runtime], object] | None = None  # for a user's nodes
         self.after_event: Callable[[], object] | None = None  # of any of the nodes: see `watch`
         self.is_watched = False  # by that function, or by invariants
         self._targets: dict[object, tuple[NodeId, ...]] = {}
@@ -118,6 +124,24 @@ class Roster:
             self.invariants.setdefault(function, further_arguments(function))
             self.is_watched = True
 
+    def bind_invariants(self, owner: NodeId, functions: list[Callable[..., object]]) -> None:
+        """Tie invariants to an incarnation. They replace those of the node's previous incarnation,
+        and take over their dicts.
+        """
+        dicts = defaultdict(list)
+        for function, previous in list(self._owners.items()):
+            if previous == owner and function not in self.runtimes[owner].node.invariants:
+                del self._owners[function]
+                dicts[function.__code__].append(self.invariants.pop(function))
+        for function in functions:
+            self._owners[function] = owner
+            if dicts[function.__code__]:
+                self.invariants[function] = dicts[function.__code__].pop(0)
+
+    def _is_orphaned(self, function: Callable[..., object], nodes: list["Node"]) -> bool:
+        """Return whether an invariant is tied to an incarnation, and no node that is up has it."""
+        return function in self._owners and not any(function in node.invariants for node in nodes)
+
     def watch(self, after_event: Callable[[], object]) -> None:
         self.after_event, self.is_watched = after_event, True
 
@@ -139,6 +163,8 @@ class Roster:
                 nodes.append(runtime.node)
         for function, seen in self.invariants.items():
             if left_out and invariant_name(function) in left_out:
+                continue
+            if self._owners and self._is_orphaned(function, nodes):
                 continue
             try:
                 found = function(nodes, *seen)
@@ -168,4 +194,14 @@ def further_arguments(function: Callable[..., object]) -> tuple[Any, ...]:
 
 @lru_cache(maxsize=256)
 def _wants_dict(function: Callable[..., object]) -> bool:
-    return len(signature_of(function).parameters) > 1
+    """Keep a default such as `keys=("x", "y")`: an empty dict would leave nothing to check."""
+    inner = undecorated(function) if isfunction(function) else function
+    parameters = list(signature_of(inner).parameters.values())
+    if not parameters[1:]:
+        return False
+    second = parameters[1]
+    if second.kind in (second.KEYWORD_ONLY, second.VAR_KEYWORD):
+        return False
+    default = second.default
+    is_empty = default is None or (isinstance(default, dict) and not default)
+    return default is second.empty or is_empty or second.name == "seen"

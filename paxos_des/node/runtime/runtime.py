@@ -127,6 +127,8 @@ class Runtime:
             self.call(inbox.resume, None)
         if node.timer_loops:
             self._find_loop_timers()
+        if not self.is_ours and self.roster.on_started is not None:
+            self.roster.on_started(self)
 
     def open_inbox(self) -> Inbox:
         self.inbox = self.inbox or Inbox(self.node, self.roster)

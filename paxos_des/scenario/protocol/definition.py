@@ -20,6 +20,7 @@ from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
 from paxos_des.names import NodeId, client_name
 from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import (
+    decides_without_clients,
     groups_receiving_requests,
     groups_with_processes,
     replaced_by_run,
@@ -295,7 +296,9 @@ class ProtocolDefinition(OldHooks):
 
     def usual_checks(self, scenario: "Scenario") -> tuple[str, ...]:
         """Return the names of the checks of its suite that run by default."""
-        missing = set() if scenario.requests or scenario.scripted_requests else {"something-chosen"}
+        has_requests = scenario.requests or scenario.scripted_requests
+        should_decide = has_requests or decides_without_clients(self.classes)
+        missing = set() if should_decide else {"something-chosen"}
         missing |= {"liveness"} if scenario.liveness_deadline_us is None else set()
         return tuple(name for name in COMMON_CHECKS if name not in missing)
 
@@ -313,6 +316,7 @@ class ProtocolDefinition(OldHooks):
             timed_out=scenario.timed_out,
             may_recover=scenario.has_disks,
             may_apply=False,
+            has_requests=bool(scenario.total_requests),
             needs_answer=bool(self.declared.hosted_packages and scenario.total_requests),
             settings={name: getattr(scenario, name) for name in SETTINGS_READ},
         )

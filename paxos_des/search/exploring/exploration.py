@@ -16,10 +16,11 @@ from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.scheduled_run import scheduled_choices
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.untested import UntestedWarning, warn_of_unused_classes
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, invariant_name
+from paxos_des.node.runtime.own_methods import decides_without_clients
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.parse import reject
-from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
+from paxos_des.scenario.scenario import Scenario, pluralize, with_keywords
 from paxos_des.search.exploring.breadth_first import BreadthFirst
 from paxos_des.search.exploring.judge import Judge, ViolatedError
 from paxos_des.search.exploring.local_states import LocalStates
@@ -106,7 +107,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         If a node reads the time, draws random numbers, or has state that cannot be compared.
     """
     stop_import()
-    scenario = as_scenario(scenario)
+    scenario = with_keywords(scenario, {}, explore)
     scope = Scope.of(scenario, Budget(crashes, timeouts, duplicates), requests, crashing)
     warn_of_unused_classes(scope.scenario)
     warn_of_ignored_faults(scenario)
@@ -159,10 +160,15 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         check, message = error.args if failure is None else (failure.check, failure.message)
         steps = tuple(describe_node_step(step, local.inputs) for step in path)
         return result("violated", f"{check} is violated: {message}", steps=steps, failure=failure)
-    may_stand_still = not scope.scenario.requests or scope.cut_links
+    for check, obstacle in local.unevaluated.items():
+        return result("unknown", f"{check} was not evaluated, because {obstacle}", complete=True)
+    classes = scope.scenario.definition.classes
+    should_decide = scope.scenario.requests or decides_without_clients(classes)
+    may_stand_still = not should_decide or scope.cut_links
     has_only_invariants = judge.watched and may_stand_still and len(search.visited) > 1
     if len(judge.histories) > 1 or moves.has_answer or has_only_invariants:
         checked = scope.checks if len(judge.histories) > 1 else scope.checks[2:]
+        checked = tuple(dict.fromkeys((*checked, *map(invariant_name, local.invariants))))
         return result("ok", f"all schedules pass {', '.join(checked)}", complete=True)
     is_asked = scope.scenario.requests or judge.watched
     advice = "allow more timeouts" + ("" if is_asked else ", or add requests or an invariant")

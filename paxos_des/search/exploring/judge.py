@@ -27,8 +27,7 @@ class Judge:
         self._local = local
         self._roster = roster = local.new_roster()
         roster.names = tuple(one for one in roster.names if one not in scope.scenario.failed_names)
-        for kind in scope.scenario.definition.classes:
-            roster.add_invariants(kind.invariants)
+        roster.add_invariants(local.invariants)
         self.watched = roster.names if roster.invariants else ()
         self.histories: Numbering[frozenset[int]] = Numbering()  # each is a set of facts
         self.histories.number(frozenset(), frozenset())

@@ -9,10 +9,17 @@ from functools import cache
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.instance_checks import hidden_checks, too_late
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
 from paxos_des.node import Node, Write
 from paxos_des.node.runtime.client import Client
+from paxos_des.node.runtime.declared_checks import (
+    Declared,
+    belongs_to_incarnation,
+    declared_on_instance,
+    is_same_function,
+)
 from paxos_des.node.runtime.node_copies import Walk
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.values import value_key
@@ -81,6 +88,22 @@ class LocalStates:
         self._roster = self.new_roster()
         self._contents: dict[int, Hashable] = {}  # the key of each input's content
         self.shared = SharedState(scope.scenario)
+        self.unevaluated = {
+            one.check: one.obstacle
+            for one in hidden_checks(scope.scenario)
+            if one.attribute == "invariants"
+        }
+        self.invariants = self._find_invariants()
+
+    def _find_invariants(self) -> list[Callable[..., object]]:
+        """Return the invariants of the classes, and those that the nodes set when they start."""
+        scenario = self._scope.scenario
+        found = [function for kind in scenario.definition.classes for function in kind.invariants]
+        for name in scenario.roles.servers if scenario.has_user_code else ():
+            if name not in scenario.failed_names:
+                node = self.probe(Life(name, None)).runtime.node
+                found += [one.function for one in _invariants_of(node) if one.obstacle is None]
+        return found
 
     def new_roster(self) -> Roster:
         roster = self._cluster.roster
@@ -131,6 +154,9 @@ class LocalStates:
                 raise InputError(message)
         if probe.error is not None:
             return Effect((), error=probe.error)
+        for declared in _invariants_of(probe.runtime.node):
+            if not any(is_same_function(declared.function, known) for known in self.invariants):
+                self.unevaluated.setdefault(declared.check, too_late(declared).obstacle)
         stored = _key_of_disk(probe.disk) if self._scope.budget.crashes else None
         state = self.lives.number((node, probe.key(self.shared.objects), stored), life)
         if state not in self.timers:
@@ -210,3 +236,14 @@ def key_of_data(data: object) -> Hashable:
     except TypeError as error:
         message = f"cannot explore {error}"
         raise InputError(message) from None
+
+
+def _invariants_of(node: Node) -> Iterator[Declared]:
+    """Yield the invariants on an instance. One that holds the node cannot follow its copies."""
+    for declared in declared_on_instance(node) if "invariants" in vars(node) else ():
+        if declared.attribute != "invariants":
+            continue
+        if declared.obstacle is None and belongs_to_incarnation(declared.function):
+            yield declared._replace(obstacle="it is a bound method or a closure (use fuzz)")
+        else:
+            yield declared

@@ -77,11 +77,7 @@ class Moves:
         self._steps, self._silently = cache(self._single_steps), cache(self._reached_silently)
         self._keeps = cache(self._is_kept)
         self._local, self._needed, self._tick = local, needed, tick
-        self._watched = (
-            scope.scenario.roles.servers
-            if scope.scenario.definition.declared.invariant_names
-            else ()
-        )
+        self._watched = scope.scenario.roles.servers if local.invariants else ()
         self._duplicating = allowed_actions(scope.scenario).duplicating
         self._removed: set[tuple[int, int, int]] = set()
         self._next: defaultdict[int, set[tuple[int, int]]] = defaultdict(set)  # state, and crashes

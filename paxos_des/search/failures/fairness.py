@@ -157,10 +157,8 @@ class Fairness:
         )
         self._longest_us = 0 if nemesis is None else nemesis.lasts_us[1]
         self._needs_faults = not self._fails_without_faults(scenario)
-        if (
-            failure.check in scenario.definition.declared.eventually_names
-            and not self._needs_faults
-        ):
+        may_be_condition = scenario.has_user_code and failure.check in deadline_checks(scenario)
+        if may_be_condition and not self._needs_faults:
             # What does not hold in an idle cluster may count requests, or expect a fault.
             is_specific = self._fails_without_faults(scenario.replace(requests=0))
             self._kept += ("clients", "requests", "faults", "failed_nodes") if is_specific else ()

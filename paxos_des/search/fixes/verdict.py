@@ -1,5 +1,6 @@
 """Replays a failure with the code as it is now, and says whether its bug is still there."""
 
+import sys
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
@@ -30,6 +31,7 @@ from paxos_des.errors import (
 )
 from paxos_des.names import is_of_package
 from paxos_des.node.runtime.roster import BEGINS_RECOVERY, never_recovers
+from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import pluralize
@@ -144,6 +146,7 @@ def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool =
     and the original failure. With `keeps_horizon`, its own run does not go on for longer.
     """
     failure = as_failure(failure)
+    follow_edits(failure.scenario.protocol, sys._getframe(1))
     try:
         if failure.is_edited:
             replayed = _replay_exactly(failure, keeps_horizon=keeps_horizon)
@@ -221,7 +224,8 @@ def _replay_watching_methods(failure: Failure, *, keeps_horizon: bool) -> Replay
     (sentence,) = never_ran_sentences([("", unused.names)])
     # `__init__` always runs, and is not watched.
     homes = (kind.__init__.__module__ for kind in failure.scenario.definition.classes)
-    if unused.names == every and all(map(is_of_package, homes)):
+    is_built_in = unused.names == every and all(map(is_of_package, homes))
+    if is_built_in and unused.may_be_overrides(failure.scenario):
         reason = f"{failure.check} is no longer violated, but {sentence}"
         return Replayed(failure, "unknown", reason, replayed.run)
     return replace(replayed, reason=f"{replayed.reason}. {sentence}")

@@ -11,14 +11,17 @@ from functools import lru_cache, partial
 from types import CellType, CodeType, FunctionType
 
 from paxos_des.errors import STUB_FILE
-from paxos_des.names import is_of_package
+from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import eventually_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import is_installed, user_modules
 from paxos_des.support.reachable_code import ReachableCode, code_of, real_code
+from paxos_des.support.references import undecorated
 
 _ARGUMENTS = {"VAR_POSITIONAL": "*{0}", "KEYWORD_ONLY": "{0}={0}", "VAR_KEYWORD": "**{0}"}
+_SIMILAR = 0.75
+"""It matches `recieve` with `receive`, but not `describe`."""
 _IS_ASYNC = inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 
 
@@ -85,6 +88,18 @@ class UnusedMethods(UnusedFunctions):
         for method in _users_functions(members, scenario, follows_names=False):
             if not any(_is_used_by(check, method) for check in checks):
                 yield method
+
+    def may_be_overrides(self, scenario: Scenario) -> bool:
+        """Return whether an unused method overrides a built-in member, or looks as if it should."""
+        built_in: set[str] = set()
+        for role in scenario.definition.classes:
+            for kind in code_of(role).classes:
+                built_in.update(*map(vars, filter(is_of_package, kind.__mro__)))
+        for function in self.uncalled:
+            name = undecorated(function).__name__
+            if name.lstrip("_").startswith("on_") or did_you_mean(name, built_in, _SIMILAR):
+                return True
+        return False
 
 
 def _is_used_by(check: ReachableCode, method: FunctionType) -> bool:

@@ -1,0 +1,72 @@
+"""Members of a user's class that look like handlers or checks, but are never used."""
+
+from collections.abc import Iterator
+from functools import cached_property
+from inspect import getattr_static
+from types import MemberDescriptorType
+
+from paxos_des.names import did_you_mean, is_of_package
+from paxos_des.node import Node
+from paxos_des.node.runtime import messages
+from paxos_des.node.runtime.own_methods import (
+    calls,
+    calls_on_request,
+    own_methods,
+    reads_member,
+    uses_member,
+)
+from paxos_des.support.code_caches import code_cache
+from paxos_des.support.reachable_code import ReachableCode, code_of
+
+TYPO_SIMILARITY = 0.87
+"""It matches `on_strat` with `on_start`, but not `on_status`."""
+_DECLARATIONS = ("invariants", "eventually", "must_reach")
+
+
+@code_cache(maxsize=256)
+def unused_members(kind: type[Node], *, is_role: bool) -> tuple[str, ...]:
+    """Return a warning for each such member. `is_role`: the class replaces a role of Paxos."""
+    if is_of_package(kind):
+        return ()
+    return (*_misspelt(kind), *_misplaced(kind), *(_missed_requests(kind) if is_role else ()))
+
+
+def _misspelt(kind: type[Node]) -> Iterator[str]:
+    own: set[str] = set()
+    built_in: set[str] = set()
+    for base in kind.__mro__:
+        (built_in if is_of_package(base) else own).update(vars(base))
+    missing = [name for name in built_in - own if name.startswith("on_") or name in _DECLARATIONS]
+    for name in sorted(own - built_in):
+        hint = did_you_mean(name, missing, TYPO_SIMILARITY)
+        if hint and not (code_of(kind).may_use(name) or _may_be_found_indirectly(kind, name)):
+            yield f"{kind.__name__}.{name} is never used{hint}"
+
+
+def _may_be_found_indirectly(kind: type[Node], name: str) -> bool:
+    """Return whether a member is listed as a check, or may be the handler of a message type."""
+    if any(getattr(kind, name, None) is function for function in kind.invariants):
+        return True
+    suffix = name.partition("on_")[2].replace("_", "").lower()
+    return any(other.__name__.lower() == suffix for other in code_of(kind).classes)
+
+
+def _misplaced(kind: type[Node]) -> Iterator[str]:
+    advice = "is never checked: declare it as a list in the class"
+    conditions = getattr_static(kind, "eventually")
+    is_computed = isinstance(conditions, property | cached_property | MemberDescriptorType)
+    if is_computed and not reads_member(kind, "eventually"):
+        yield f"{kind.__name__}.eventually {advice}"
+    is_only_assigned = uses_member(kind, "must_reach") and not reads_member(kind, "must_reach")
+    if is_only_assigned and calls(kind, "reached"):
+        yield f"self.must_reach of {kind.__name__} {advice}"
+
+
+def _missed_requests(kind: type[Node]) -> Iterator[str]:
+    name = kind.__name__
+    if own_methods(kind).has_on_request:
+        dispatch = ReachableCode(kind.on_message, follows_classes=False)
+        if id(messages.Request) in dispatch.objects and not dispatch.may_use("on_request"):
+            yield f"{name}.on_message never receives a Request, because on_request takes them all"
+    elif not (is_of_package(kind.on_request) or calls_on_request(kind)):
+        yield f"{name}.on_request is never called: a handler takes the parameters (self, request)"

@@ -1,0 +1,136 @@
+"""The checks that a node declares where its class does not show them: on the instance, or in a base
+class that another base class hides.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+from types import BuiltinFunctionType, FunctionType, MethodType
+from typing import Any, NamedTuple
+
+from paxos_des.names import invariant_name, is_of_package
+from paxos_des.node import Node
+from paxos_des.node.runtime.own_methods import reads_member
+from paxos_des.support.code_caches import code_cache
+from paxos_des.support.deferred_code import accepts
+from paxos_des.support.references import outer_variables, undecorated
+
+ATTRIBUTES = ("invariants", "eventually", "model")
+_NO_CHECKS = (type, BuiltinFunctionType)
+
+
+class Declared(NamedTuple):
+    """One function in one of the `ATTRIBUTES`."""
+
+    attribute: str
+    function: Callable[..., Any]
+    obstacle: str | None = None  # why it cannot be evaluated
+
+    @property
+    def check(self) -> str:
+        """The name that its check would have if the class declared it."""
+        if self.attribute == "model":
+            return "linearizability"
+        function = getattr(self.function, "func", self.function)  # of a `partial`
+        return invariant_name(function if hasattr(function, "__name__") else type(function))
+
+
+def declared_on_instance(node: Node) -> Iterator[Declared]:
+    """Yield the checks in a node's own attributes.
+
+    A `model` or `eventually` that the node reads is its own data. So is a function with
+    parameters that no check could have.
+    """
+    kind, attributes = type(node), vars(node)
+    for attribute in ATTRIBUTES:
+        value = attributes.get(attribute)
+        for function in _functions_in(value):
+            if function in _functions_in(getattr(kind, attribute, None)):
+                continue
+            if attribute != "invariants" and reads_member(kind, attribute):
+                continue
+            counts = (2, 3) if attribute == "model" else (1, 2)
+            fits = any(accepts(function, count) for count in counts)
+            if fits or not (attribute == "model" or reads_member(kind, attribute)):
+                obstacle = _obstacle(node, attribute, function)
+                if not fits:
+                    obstacle = f"a function in self.{attribute} must take (nodes) or (nodes, seen)"
+                yield Declared(attribute, function, obstacle)
+
+
+def _obstacle(node: Node, attribute: str, function: Callable[..., Any]) -> str | None:
+    kind, attributes = type(node), vars(node)
+    if attribute == "model":
+        if attributes.get("operations", kind.operations) is kind.operations:
+            return None
+        return "clients cannot use self.operations (declare operations in the class)"
+    if reads_member(kind, attribute):
+        return (
+            f"{kind.__name__} reads self.{attribute}, so it may hold callbacks (declare the "
+            "checks in the class, or rename the attribute)"
+        )
+    is_list = isinstance(attributes[attribute], list | tuple)
+    if not (is_list and isinstance(function, FunctionType | MethodType)):
+        return f"self.{attribute} must be a list of functions"
+    if attribute == "eventually" and belongs_to_incarnation(function):
+        return "self.eventually cannot hold bound methods or closures (use plain functions)"
+    return None
+
+
+def belongs_to_incarnation(function: object) -> bool:
+    """Return whether a function may hold state of the node that created it. After a crash, it would
+    check an object that is no longer part of the cluster.
+    """
+    parts = [function]
+    for part in parts:  # it grows by what each local function holds, such as a decorated function
+        if type(part) is not FunctionType:
+            return True
+        if "<locals>" in part.__qualname__:
+            defaults = *(part.__defaults__ or ()), *(part.__kwdefaults__ or {}).values()
+            for held in (*outer_variables(part).values(), *defaults):
+                if all(held is not known for known in parts):
+                    parts.append(held)
+    return False
+
+
+@code_cache(maxsize=256)
+def hidden_in(kind: type[Node]) -> tuple[Declared, ...]:
+    """Return the checks of base classes that an unrelated base class hides. A subclass, or an empty
+    list, replaces checks on purpose.
+    """
+    hidden: list[Declared] = []
+    for attribute in ATTRIBUTES:
+        first, *others = (base for base in kind.__mro__ if attribute in vars(base))
+        visible = _functions_in(getattr(first, attribute, None))
+        if not (visible or (is_of_package(first) and attribute != "eventually")):
+            continue
+        for base in others:
+            if any(other is not base and base in other.__mro__ for other in (first, *others)):
+                continue
+            obstacle = (
+                f"{first.__name__}.{attribute} hides {base.__name__}.{attribute} (set "
+                f"{attribute} in {kind.__name__})"
+            )
+            functions = _functions_in(getattr(base, attribute, None))
+            if functions and not reads_member(kind, attribute):
+                hidden += (
+                    Declared(attribute, one, obstacle) for one in functions if one not in visible
+                )
+    return tuple(hidden)
+
+
+def is_same_function(first: object, second: object) -> bool:
+    """Return whether two functions run the same code. Each node may create its own copy."""
+    return _code_of(first) == _code_of(second)
+
+
+def _code_of(function: Any) -> object:  # noqa: ANN401 - any callable
+    if isinstance(function, partial):
+        return _code_of(function.func)
+    return getattr(undecorated(function), "__code__", type(function))
+
+
+def _functions_in(value: object) -> list[Callable[..., Any]]:
+    if isinstance(value, Mapping):
+        value = list(value.values())
+    items = value if isinstance(value, list | tuple | set | frozenset) else (value,)
+    return [item for item in items if callable(item) and not isinstance(item, _NO_CHECKS)]

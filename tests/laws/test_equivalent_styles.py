@@ -1,0 +1,335 @@
+"""A protocol gets the same verdict in any ordinary Python style."""
+
+import sys
+import warnings
+from itertools import count, product
+from random import Random
+from types import ModuleType
+
+import pytest
+
+from paxos_des import Scenario, simulate
+from paxos_des.cli.main import main
+from paxos_des.search import explore, fuzz, replay_failure
+from paxos_des.testing import UntestedWarning, assert_safe
+from tests.common.sizes import sized
+
+PRELUDE = """
+from dataclasses import dataclass, field
+from functools import partial, singledispatchmethod, wraps
+from paxos_des import Node, Request
+from paxos_des.paxos import Leader, Reply, messages
+
+def bare(function):
+    def wrapper(*arguments, **options):
+        return function(*arguments, **options)
+    return wrapper
+
+def wrapped(function):
+    return wraps(function)(bare(function))
+
+def intact(nodes):
+    assert not any(node.is_broken for node in nodes)
+
+def with_default(nodes, keys=("x",), *, limit=0):
+    for key in keys:
+        assert sum(node.is_broken for node in nodes) <= limit
+
+def with_table(nodes, limits={"x": 0}):
+    for limit in limits.values():
+        assert sum(node.is_broken for node in nodes) <= limit
+
+def with_memory(nodes, memory=None):
+    memory["calls"] = memory.get("calls", 0) + 1
+    intact(nodes)
+
+def constant(state, operation):
+    return state, 7
+
+class Logic(Node):
+    is_broken = False
+
+    def serve(self, request):
+        self.is_broken = BUG
+        self.reply(request, 7 + BUG)
+"""
+HANDLERS = [
+    "def on_request(self, request): self.serve(request)",
+    "@bare\n def on_request(self, request): self.serve(request)",
+    "@wrapped\n def on_request(self, request): self.serve(request)",
+    """def on_start(self): self.start_process(self.loop())
+ def loop(self):
+  while True: self.handle((yield self.receive())[1])
+ @singledispatchmethod
+ def handle(self, message): pass
+ @handle.register
+ def _(self, message: Request): self.serve(message)
+ @handle.register
+ def _(self, message: int): pass""",
+]
+PLACES = [
+    "class Member(Base): {name} = {value}",
+    "class Checks: {name} = {value}\nclass Member(Checks, Base): pass",
+    "class Checks: {name} = {value}\nclass Member(Base, Checks): pass",
+    "class Member(Base):\n def __init__(self): self.{name} = {value}",
+    "class Member(Base):\n def on_start(self): super().on_start(); self.{name} = {value}",
+    "@dataclass\nclass Member(Base): {name}: object = field(default_factory=lambda: {value})",
+    "@dataclass\nclass Member(Base):\n def __post_init__(self): self.{name} = {value}",
+]
+FUNCTIONS = {
+    "invariants": ["intact", "with_default", "with_table", "with_memory"],
+    "eventually": ["intact", "with_default", "with_memory"],
+    "model": ["constant"],
+}
+DECORATORS = ["{}", "bare({})", "wrapped({})"]
+SMALL = {"nodes": 2, "clients": 1, "requests": 1, "liveness_deadline": "1s"}
+_NUMBERS = count()
+
+
+@pytest.fixture
+def define(monkeypatch):
+    """A function that returns the class `Member` of some source."""
+
+    def member(source, *, has_bug=True, handler=HANDLERS[0]):
+        module = ModuleType(f"styles_{next(_NUMBERS)}")
+        monkeypatch.setitem(sys.modules, module.__name__, module)
+        code = f"BUG = {has_bug}\n{PRELUDE}\nclass Base(Logic):\n {handler}\n{source}"
+        exec(code, vars(module))  # noqa: S102 - our own code
+        return module.Member
+
+    return member
+
+
+def run_of(kind, **keys):
+    return simulate(Scenario(protocol=kind, **SMALL), **keys)
+
+
+def in_init(*lines):
+    return "class Member(Base):\n def __init__(self):\n  " + "\n  ".join(lines)
+
+
+@pytest.mark.parametrize(("place", "name"), [*product(range(len(PLACES))[::-1], FUNCTIONS)])
+def test_a_check_finds_the_bug_and_passes_the_fix_in_any_style(define, name, place):
+    styles = [*product(HANDLERS, FUNCTIONS[name], DECORATORS)]
+    Random(f"{name}{place}").shuffle(styles)  # noqa: S311 - it is seeded
+    for handler, function, decorator in styles[: sized(ci=3, full=len(styles))]:
+        value = decorator.format(function)
+        source = PLACES[place].format(name=name, value=value if name == "model" else f"[{value}]")
+        for has_bug, verdict in ((True, "violated"), (False, "ok")):
+            run = run_of(define(source, has_bug=has_bug, handler=handler))
+            assert run.verdict == verdict, (handler, source, str(run))
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["self.invariants = []", "self.invariants.append(intact)"],
+        ["self.invariants = [*self.invariants, intact]"],
+        ["self.invariants += (intact,)"],
+        ["self.invariants = [lambda nodes: intact([self])]"],
+    ],
+)
+def test_a_node_can_build_its_list_of_invariants(define, lines):
+    assert run_of(define(in_init(*lines))).verdict == "violated"
+    assert run_of(define(in_init(*lines), has_bug=False)).ok
+
+
+BOUND = """class Member(Base):
+ def on_start(self):
+  self.storage["life"] = self.life = self.storage.get("life", 5) + (-1 if BUG else 1)
+  self.invariants = [self.check]
+ def check(self, nodes, seen):
+  assert any(node is self for node in nodes)
+  assert self.life >= seen.setdefault("first", self.life), "went back"
+"""
+
+
+def test_a_bound_invariant_follows_its_node_through_a_crash(define):
+    faults = [{"at": "100ms", "crash": "node-0"}, {"at": "500ms", "restart": "node-0"}]
+    keys = {"faults": faults, "stop_when": "horizon", "horizon": "3s"}
+
+    assert run_of(define(BOUND, has_bug=False), **keys).ok
+    violation = run_of(define(BOUND), **keys).first_violation
+    assert "went back" in violation.message
+    assert violation.time_us == 500_000
+
+
+TWO_MIXINS = "class A: invariants = [with_memory]\nclass B: invariants = [intact]\n"
+LATE = "class Member(Base):\n def serve(self, r): super().serve(r); self.{} = {}"
+UNEVALUATED = [
+    (TWO_MIXINS + "class Member(A, B, Base): pass", "A.invariants hides B.invariants"),
+    (TWO_MIXINS + "class Member(Base, A, B): pass", "Node.invariants hides"),
+    (LATE.format("invariants", "[intact]"), "set too late"),
+    (in_init("self.invariants = intact"), "must be a list"),
+    (in_init("self.invariants = [partial(intact)]"), "must be a list"),
+    (LATE.format("model", "constant"), "set too late"),
+    (LATE.format("eventually", "[intact]"), "set too late"),
+    (in_init("self.eventually = [lambda nodes: intact([self])]"), "closures"),
+    (in_init("self.model = constant", "self.operations = ['x']"), "self.operations"),
+]
+
+
+@pytest.mark.parametrize(("source", "reason"), UNEVALUATED, ids=range(len(UNEVALUATED)))
+def test_a_check_that_is_not_evaluated_makes_the_verdict_unknown(define, source, reason):
+    run = run_of(define(source, has_bug=False))
+
+    assert run.verdict == "unknown"
+    assert reason in str(run)
+    with pytest.warns(UntestedWarning, match=reason):
+        assert_safe(run)
+
+
+def test_a_second_model_makes_the_verdict_unknown(define):
+    first = define("class Member(Base): model = constant", has_bug=False)
+    other = type("Other", (first,), {"model": lambda state, _: (state, 8)})
+
+    assert simulate(Scenario(protocol={"a": first, "b": first}, requests=1)).ok
+    run = simulate(Scenario(protocol={"a": first, "b": other}, requests=1))
+    assert "Other.model is ignored" in run.reasons["linearizability"]
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "class A(Base): invariants = [intact]\nclass Member(A): invariants = [lambda nodes: None]",
+        TWO_MIXINS + "class Off: invariants = []\nclass Member(Off, A, Base): pass",
+        in_init("self.model = {}", "self.eventually = 5"),
+        in_init("self.model = constant", "self.model(1, 2)"),
+        in_init("self.eventually = [intact]", "for call in self.eventually: call([])"),
+    ],
+    ids=range(5),
+)
+def test_replaced_checks_and_a_nodes_own_data_are_not_evaluated(define, source):
+    assert run_of(define(source)).ok
+
+
+def test_a_run_of_one_other_check_keeps_its_digest(define):
+    """A failure that was saved before instance checks were evaluated depends on that."""
+    plain, checked = define("class Member(Base): pass"), define(in_init("self.invariants=[intact]"))
+
+    assert len({run_of(kind, checks=["liveness"]).digest for kind in (plain, checked)}) == 1
+
+
+@pytest.mark.parametrize(
+    ("source", "has_bug", "verdict"),
+    [
+        (in_init("self.invariants = [intact]"), True, "violated"),
+        (in_init("self.invariants = [intact]"), False, "ok"),
+        (UNEVALUATED[0][0], False, "unknown"),
+        (UNEVALUATED[2][0], False, "unknown"),
+        (BOUND, False, "unknown"),
+    ],
+    ids=range(5),
+)
+def test_explore_evaluates_an_invariant_or_says_that_it_did_not(define, source, has_bug, verdict):
+    assert explore(Scenario(protocol=define(source, has_bug=has_bug), **SMALL)).verdict == verdict
+
+
+ON_INSTANCE = {
+    "no-exceptions": "self.invariants = [intact]",
+    "liveness": "self.eventually = [intact]",
+    "linearizability": "self.model = constant",
+}
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize("check", ON_INSTANCE)
+def test_the_failure_of_an_instance_check_is_shrunk_and_replayed(define, check):
+    scenario = Scenario(protocol=define(in_init(ON_INSTANCE[check])), **SMALL)
+
+    (bug,) = fuzz(scenario, seeds=range(2), jobs=1).bugs
+
+    assert bug.failure.check == check
+    assert replay_failure(bug.failure).verdict == "violated"
+
+
+@pytest.mark.parametrize("options", [[], ["--trust"]])
+@pytest.mark.parametrize("line", [*ON_INSTANCE.values(), "self.invariants = intact"])
+def test_the_saved_trace_of_such_a_run_does_not_pass(define, tmp_path, capsys, line, options):
+    run_of(define(in_init(line))).trace.save(file := tmp_path / "trace.jsonl")
+
+    assert main(["check", str(file), *options]) in (1, 3)
+    assert ("no-exceptions is violated" in capsys.readouterr().out) == ("s = [" in line)
+
+
+ANSWERS_EARLY = "self.send(request.client, Reply(request.number)) if BUG else"
+LEADERS = [
+    f"@bare\n def on_request(self, request): {ANSWERS_EARLY} super().on_request(request)",
+    f"""def on_request(self, request): {ANSWERS_EARLY} self.admit(request)
+ def admit(self, request): Leader.on_request(self, request)""",
+    f"""def on_request(self, request): {ANSWERS_EARLY} super().on_request(request)
+ def retry(self, request): self.on_request(request)""",
+    f"""def on_request(self, request): {ANSWERS_EARLY} self.admit(request)
+ def admit(self, request): super().on_request(request)
+ def retry(self, request): self.on_request(request)""",
+]
+
+
+@pytest.mark.parametrize("body", LEADERS, ids=range(len(LEADERS)))
+def test_a_leaders_request_handler_runs_in_any_style(define, body):
+    for has_bug, verdict in ((True, "violated"), (False, "ok")):
+        kind = define(f"class Member(Leader):\n {body}", has_bug=has_bug)
+        assert simulate(Scenario(protocol=kind, requests=1)).verdict == verdict
+
+
+BOTH_HANDLERS = """def on_request(self, request): super().on_request(request)
+ def on_message(self, sender, message):
+  if type(message) is not messages.Request: super().on_message(sender, message)"""
+
+
+@pytest.mark.parametrize(
+    ("base", "body", "warning"),
+    [
+        ("Base", "invariant = (intact,)", "did you mean 'invariants'"),
+        ("Base", "def on_strat(self): pass", "did you mean 'on_start'"),
+        ("Base", "eventually = property(lambda self: [intact])", "eventually is never checked"),
+        ("Base", "def on_start(self): self.must_reach = ['x']; self.reached('y')", "must_reach"),
+        ("Leader", "def on_request(self, sender, request): pass", "on_request is never called"),
+        ("Leader", BOTH_HANDLERS, "never receives a Request"),
+        ("Base", "def on_status(self): pass", None),
+        ("Base", "class Restarted: pass\n def on_restarted(self): pass", None),
+    ],
+    ids=range(8),
+)
+def test_a_member_that_only_looks_like_a_handler_gets_a_warning(define, base, body, warning):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        simulate(Scenario(protocol=define(f"class Member({base}):\n {body}"), requests=1))
+
+    assert [warning in str(one.message) for one in caught] == ([True] if warning else [])
+
+
+@pytest.mark.parametrize(
+    ("statement", "check", "verdict"),
+    [
+        ("self.learned(0, 1, log=self.name)", "agreement", "not checked"),
+        ("self.learned(self.name, 1)", "agreement", "not checked"),
+        ("self.learned(0, 1, log='shared')", "agreement", "ok"),
+        ("self.serve = lambda request: None", "linearizability", "not checked"),
+        ("pass", "linearizability", "ok"),
+    ],
+)
+def test_a_check_with_nothing_to_compare_is_not_checked(define, statement, check, verdict):
+    source = f"class Member(Base):\n model = constant\n def on_start(self): {statement}"
+
+    assert run_of(define(source, has_bug=False), horizon="2s").verdicts[check] == verdict
+
+
+@pytest.mark.parametrize(
+    ("statement", "verdict"),
+    [
+        ("if BUG: self.learned(0, 1)", "ok"),
+        ("if not BUG: self.learned(0, 1)", "unknown"),
+        ("", "ok"),
+    ],
+)
+def test_a_protocol_without_clients_must_decide_if_it_reports_decisions(define, statement, verdict):
+    source = f"class Member(Logic):\n invariants = [intact]\n def on_start(self):\n  {statement}"
+
+    assert simulate(Scenario(protocol=define(source + "\n  pass"))).verdict == verdict
+
+
+def test_a_name_that_our_module_lacks_is_the_users_mistake(define):
+    run = run_of(define("from paxos_des import paxos\n" + in_init("paxos.Missing")))
+
+    assert run.first_violation.line.function == "__init__"
