@@ -42,7 +42,7 @@ from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.explanation.opening import known_node, node_text, step_text
 from paxos_des.report.explanation.watching import is_stalled
-from paxos_des.report.failure_text import failure_page, labelled, variation
+from paxos_des.report.failure_text import failure_page, labelled, replay_rows, report_row, variation
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.run_diagram import diagram_of_run
@@ -58,6 +58,7 @@ from paxos_des.search.failures.shell_commands import (
     replay_as_found,
     shell_command,
 )
+from paxos_des.search.failures.tokens import is_token
 from paxos_des.support.file_kinds import JUDGED, kind_of_file
 from paxos_des.support.files import short_path
 from paxos_des.support.text import warn_about_input
@@ -310,6 +311,9 @@ def _failure(path: Path, what_if: WhatIf, *, trust: bool, has_text: bool, is_who
                 failure, str(path), run=run, numbers=numbers, commands=not what_if.words, told=told
             )
             heading += said
+        elif not what_if.words and not is_token(path):
+            replay, *_ = replay_rows(failure, str(path))
+            heading += f"{printable(replay)}\n{printable(report_row(failure, str(path)))}\n"
     heading = _notice(failure, run, what_if) + heading
     return heading, run.first_violation, run.trace, run.scenario, run, told
 

@@ -106,7 +106,7 @@ def _save_and_print(
         )
         return 0
     try:
-        print_page("\n".join((summary_of_file(small, out), *replay_rows(small, str(out)))))
+        print_page(summary_of_file(small, out) + "\n".join(replay_rows(small, str(out))))
     except TimeIsUp:
         print_text(str(small.violation))
     replays = out.name in test.read_text(errors="replace")

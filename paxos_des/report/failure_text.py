@@ -120,12 +120,18 @@ def replay_rows(failure: Failure, file: str) -> Iterator[str]:
         yield f"unshrunk   {replay_as_found(failure, file)}"
 
 
+def report_row(failure: Failure, file: str) -> str:
+    """Return the command that saves the HTML report of a failure, with its label."""
+    page = path_word(Path(file).stem + ".html")
+    return f"report     {file_command('show', file, failure.scenario.protocol, '--html', page)}"
+
+
 def _commands(failure: Failure, file: str) -> Iterator[str]:
-    protocol, page = failure.scenario.protocol, path_word(Path(file).stem + ".html")
+    protocol = failure.scenario.protocol
     yield from replay_rows(failure, file)
     yield f"shrink     {file_command('shrink', file, protocol)}"
     yield f"show       {file_command('show', file, protocol)}"
-    yield f"report     {file_command('show', file, protocol, '--html', page)}"
+    yield report_row(failure, file)
 
 
 def _numbered(items: Sequence[str], start: int = 1) -> Iterator[str]:

@@ -44,7 +44,7 @@ def _assert_fixed(failure: Failure, name: str | None) -> None:
     commands = "\n".join(replay_rows(failure, name) if name else ())
     told = replayed.similar or replayed.other or failure
     text = summary_of_file(failure, name) if name and told is failure else told.explain()
-    more = f"\n\n{text}\n{commands}"
+    more = f"\n\n{text}{commands}"
     if is_obsolete(replayed):
         more = f"; {OBSOLETE}"
     elif name and replayed.verdict == "unknown" and replayed.other is None:

@@ -67,6 +67,16 @@ def test_verdicts_have_colours_at_a_terminal_alone() -> None:
     assert "\x1b" not in in_process(*BROKEN)[1]
 
 
+def test_a_counterexample_has_colours_and_an_ascii_fallback():
+    coloured = at_a_terminal(100, "show", "volatile-vote")
+    plain = at_a_terminal(100, "show", "volatile-vote", NO_COLOR="1", PYTHONIOENCODING="ascii")
+
+    assert "False → \x1b[36mTrue\x1b[0m" in coloured
+    assert "False -> True" in plain
+    assert "acceptor-2 <- leader-1" in plain
+    assert "\x1b" not in plain
+
+
 def test_a_row_is_one_line_in_a_pipe() -> None:
     lines = in_process("scenarios")[1].splitlines()
 

@@ -116,7 +116,7 @@ def test_the_explanation_shows_both_proposals_and_no_classic_rule():
 
     assert violation.check == "safe-proposals"
     assert len({str(one["value"]) for one in sent if one["type"] == "Accept"}) == 2
-    assert text.count("sends Accept to") >= 2
+    assert text.count("sends Accept(") >= 2
     assert "First broken rule" not in text
 
 

@@ -115,7 +115,8 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     assert explained == run.explain()
     assert in_process("show", str(file))[1] == shown["text"]
     assert shown["text"].startswith(text)
-    assert shown["text"] in found
+    assert shown["text"].partition("\nreplay ")[0] in found
+    assert re.search(r"\n\ninspect .*\nreplay .*\nreport .*\n$", shown["text"])
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
     assert last_line == "inspect    explain(step=N)"
