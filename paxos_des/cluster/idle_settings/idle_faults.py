@@ -57,7 +57,7 @@ _WHY_UNCHANGED: dict[FaultKind, str] = {
     "timeout": "no such timer was set",
     "hold-timers": "no such timer was due while it lasted",
 }
-_STOP_MESSAGES = ("cut", "partition", "flap", "filter", "hold", "lose")
+_STOP_MESSAGES = ("cut", "partition", "flap", "filter", "hold")
 _Test = Callable[[Cluster], bool]
 
 
@@ -65,7 +65,7 @@ def doubts_about_faults(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from (one for one in _doubts_about_failed(it) if one.subject.split()[0] in asked.keys)
     faults = {fault: _subject(fault) for _, fault in asked.items("faults")}
     yield from _ended_by_nemesis(it, asked, faults)
-    if any(fault.kind == "heal-all" or "fail" in fault.rule.ends for fault in faults):
+    if any(fault.kind == "heal-all" or "fail" in fault.rule.ends for fault in it.faults):
         for key in keys_that_fail_nodes(it):
             yield Doubt(key, "", rest=" on healed nodes", why_of=_describe_revival)
     for fault, subject in faults.items():
@@ -111,7 +111,8 @@ def _subject(fault: Fault) -> str:
 
 
 def _doubts_about_start_up(fault: Fault, subject: str) -> Iterator[Doubt]:
-    if fault.kind in _STOP_MESSAGES and not (fault.at_us or fault.trigger):
+    stops_messages = fault.kind in _STOP_MESSAGES or (fault.kind == "lose" and fault.share == 1)
+    if stops_messages and not (fault.at_us or fault.trigger):
         why_of = partial(_describe_missed_message, fault)
         yield Doubt(subject, "", rest=" on messages sent at start-up", why_of=why_of)
 

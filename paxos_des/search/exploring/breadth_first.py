@@ -33,6 +33,7 @@ class BreadthFirst:
         self._last: tuple[ClusterState, Move] | None = None
         self._opening: list[NodeStep] = []  # the crashes during the start that was tried last
         self._openings: dict[ClusterState, list[NodeStep]] = {}
+        self.cut_at_start: set[tuple[str, str]] = set()  # links that lost a message of `on_start`
         self._within = cache(self._station_within)
 
     def run(self, tick: Callable[[], object]) -> None:
@@ -100,6 +101,7 @@ class BreadthFirst:
             self._spend(state, self._places[step.node], step.cost)
         for effect in effects:
             self._spread(state, effect)
+            self._note_cut_messages(effect)
         if nodes := {at: effects[at].states[0] for at in self._watched}:
             state[_SEEN] = self._judge.watch(0, tuple(nodes.values()))
         for at in sorted(nodes):
@@ -107,6 +109,12 @@ class BreadthFirst:
                 nodes[at] = own
                 state[_SEEN] = self._judge.watch(state[_SEEN], tuple(nodes.values()))
         return tuple(state)
+
+    def _note_cut_messages(self, start: Effect) -> None:
+        for message in start.sent:
+            target, sender, _ = self._local.inputs[message]
+            if sender is not None and (sender, target) in self._scope.cut_links:
+                self.cut_at_start.add((sender, target))
 
     def _after(self, before: ClusterState, place: int, move: Move) -> ClusterState:
         state = list(before)

@@ -26,7 +26,12 @@ from paxos_des.search.exploring.judge import Judge, ViolatedError
 from paxos_des.search.exploring.local_states import LocalStates
 from paxos_des.search.exploring.moves import Moves
 from paxos_des.search.exploring.playback import describe_node_step, failure_of_steps
-from paxos_des.search.exploring.scope import Budget, Scope, warn_of_ignored_faults
+from paxos_des.search.exploring.scope import (
+    Budget,
+    Scope,
+    warn_of_cut_start,
+    warn_of_ignored_faults,
+)
 from paxos_des.search.failures import Failure
 from paxos_des.sim.trace import Trace
 
@@ -126,6 +131,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         complete: bool = False,
         **found: Any,  # noqa: ANN401
     ) -> Exploration:
+        warn_of_cut_start(search.cut_at_start)
         histories = tuple(_by_node(local, facts) for facts in judge.histories)
         unseen = dict.fromkeys((*scope.unseen, *local.unseen(), *judge.unseen()))
         covered = replace(scope, unseen=tuple(unseen))

@@ -82,6 +82,17 @@ def warn_of_ignored_faults(scenario: Scenario) -> None:
         warnings.warn(message, UntestedWarning, stacklevel=3)
 
 
+def warn_of_cut_start(links: set[Link]) -> None:
+    """Warn if the search dropped start-up messages on these links, which a timed run delivers."""
+    if links:
+        source, target = min(links)
+        message = (
+            f"explore drops the message that {source} sends to {target} at start-up, but run and "
+            "fuzz deliver it, because there a fault at 0s begins after on_start"
+        )
+        warnings.warn(message, UntestedWarning, stacklevel=4)
+
+
 @dataclass(frozen=True)
 class Scope:
     """A scenario without timed faults, and the budget of its schedules."""

@@ -10,6 +10,7 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.search import explore
 from paxos_des.sweep import summarize, sweep
 
 
@@ -93,3 +94,10 @@ def test_a_fault_at_time_0_warns_exactly_if_a_message_escapes_it(transport, kind
     run = simulate(SHORT.replace(protocol=Greeter, faults=faults, transport=transport))
 
     assert len(warnings_with("start-up", recwarn)) == run.reached.get(target, 0)
+
+
+@pytest.mark.parametrize("target", ["node-1", "node-2"])
+def test_explore_warns_exactly_if_it_drops_a_message_that_a_run_delivers(target, recwarn):
+    explore(SHORT.replace(protocol=Greeter, faults=[{"at": "0s", "cut": ["node-0", target]}]))
+
+    assert len(warnings_with("start-up", recwarn)) == (target == "node-1")
