@@ -69,7 +69,7 @@ class LearnedValues:
 
 
 class Agreement(Check):
-    """No two leaders, and no leader at two times, learn different values for the same slot.
+    """All values learned for a slot are equal, across leaders and over time.
 
     PMS 2.1: "Only a single value is chosen". What leaders learned before a crash counts, too. Slots
     that a leader got with a snapshot are compared by the hash of the history that the snapshot
@@ -154,8 +154,8 @@ class NeverUnlearned(Check):
 
 
 class SomethingChosen(Check):
-    """A request is answered, or a node learns a command; otherwise the verdict is `unknown`. A
-    `Program` has to answer.
+    """A request completes or a node learns a command; otherwise the verdict is `unknown`. A
+    `Program` must complete a request.
 
     A run without progress breaks no safety rule, but it does not show that the protocol works.
     """

@@ -48,20 +48,21 @@ class Violation(msgspec.Struct, frozen=True):
     time_us: int
     """Simulated time at which it became visible."""
     evidence: tuple[int, ...]
-    """Numbers of the trace entries that prove the violation."""
+    """Indexes of the trace entries that prove the violation."""
     entries: tuple[dict[str, Any], ...] = ()
     """The trace entries that `evidence` names."""
     exception: str | None = None
-    """The class of the exception, if its name ends with Error or Exception. A failed assertion with
-    a message has none."""
+    """The exception's class, if its name ends in Error or Exception. Not set for a failed assertion
+    with a message.
+    """
     line: Line | None = None
-    """Where a node or an invariant has raised it: `file`, `number` and `function`."""
+    """Where the exception was raised: `file`, `number` and `function`."""
     runaway: str | None = None
-    """The limit that has ended the run: "handler_cpu_limit" or "event_limit"."""
+    """The limit that ended the run: "handler_cpu_limit" or "event_limit"."""
     is_at_end: bool = False
     """Whether an invariant held after the last event, but not when the run ended."""
     dropped_calls: tuple[str, ...] = ()
-    """With an exception: a sentence for each call of the run that lacks a `yield` or `await`."""
+    """After an exception, a description of each call that is missing `yield` or `await`."""
 
     def __str__(self) -> str:
         text = f"{self.check} is violated at {format_duration(self.time_us)}: {self.message}"
@@ -71,7 +72,7 @@ class Violation(msgspec.Struct, frozen=True):
 
     @property
     def cause(self) -> tuple[str, ...]:
-        """What tells two bugs of one check apart, as long as the code is the same."""
+        """A key that distinguishes bugs found by the same check, for one version of the code."""
         if self.line is None:
             return ()
         return self.exception or "", self.line.file, str(self.line.number), self.line.function
@@ -105,8 +106,8 @@ def saved_violation(check: str, message: str, time_us: int) -> Violation:
 
 
 class Check:
-    """Base class of checks. A subclass sets `name`, returns its functions from `observers`, and
-    calls `violate` when a run fails it. Only a variant of Paxos takes one: see `MULTI_PAXOS`.
+    """Base class for checks. A subclass sets `name`, returns callbacks from `observers`, and calls
+    `violate` on failure. Only Paxos variants accept custom checks: see `MULTI_PAXOS`.
     """
 
     name: ClassVar[str]  # the check's name in verdicts and violations
@@ -117,8 +118,8 @@ class Check:
         """Do nothing. A simulation replaces this method by one that stops the run."""
 
     def observers(self) -> Observers:
-        """Return the functions to call with trace entries, by the type of the event. Under the type
-        of a message, a function gets each entry in which such a message is sent.
+        """Return a mapping from event types to callbacks, which receive trace entries. A callback
+        keyed by a message type receives every send of that type.
         """
         refuse(NotImplementedError())  # a check that reads no events would always pass
 
@@ -138,8 +139,8 @@ class Check:
     def violate(self, time_us: int, message: str, *evidence: int) -> None:
         """Record a violation. Later ones are ignored: they may be consequences of the first.
 
-        `evidence` has the `index` of each entry that proves it. Negative ones, for missing entries,
-        are left out.
+        `evidence` lists the `index` of each entry that proves it. Negative indexes, which denote
+        missing entries, are ignored.
         """
         if self.violation is None:
             numbers = tuple(sorted({number for number in evidence if number >= 0}))

@@ -39,8 +39,9 @@ _BUILT_IN: dict[str, Literal["common", "paxos", "final"]] = {
 depends on when the run ends."""
 
 CHECKS = tuple(_BUILT_IN)
-"""The names of all built-in checks. As `checks=`, they stand for all that apply, also your
-invariants; a collection of other names has to list these."""
+"""The names of all built-in checks. `checks=CHECKS` selects every applicable check, including your
+invariants; any other selection must name them explicitly.
+"""
 COMMON_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] != "paxos")
 FINAL_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] == "final")
 CLASSIC = ("learned-chosen", "ballots", "promises", "reported-votes", "proposals", "durability")

@@ -36,9 +36,9 @@ RecordType = Literal["invoke", "ok", "fail", "info"]
 
 
 class ClientRecord(msgspec.Struct, frozen=True, gc=False):
-    """An event in the history of a client, as in Jepsen.
+    """An event in a Jepsen-style client history.
 
-    Its `type` is `invoke` for a request, `ok` for an answer, or `info` if the outcome is unknown.
+    Its `type` is `invoke` for a request, `ok` for a response, or `info` for an unknown outcome.
     """
 
     at_us: int  # simulated time of the event
@@ -47,7 +47,7 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     sequence: int  # the number of the request at this client
     operation: Any  # what the client asks for
     slot: Slot | None = None  # with `ok` in Paxos: its slot, except for a read under a lease
-    result: Any = None  # with `ok`: the answer
+    result: Any = None  # with `ok`: the operation's result
 
 
 class RunTrace:
@@ -87,16 +87,16 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
     messages: dict[str, int]  # number of messages sent, by type, without the network's duplicates
     events: int  # number of events that the simulator has executed
     simulated_us: int  # time at which the run ended
-    chosen: int  # number of chosen commands; one that a retry got chosen twice counts once
+    chosen: int  # number of distinct commands chosen
     chosen_slots: int  # number of slots with a chosen value, no-ops included
-    answered: int  # number of the clients' requests that were answered, without reconfigurations
+    answered: int  # number of completed client requests, excluding reconfigurations
     unanswered: int  # number of requests that were sent, and not answered
     leased_reads: int  # number of reads that were answered under a lease, without a slot
     choose_us: Sequence[int]
-    """Time from the first request for a command until it was chosen, in the order of choosing."""
+    """Time from each command's first request until it was chosen, in the order chosen."""
     reply_us: Sequence[int]
-    """Time from each request's arrival at its client to its answer, in the order of answers."""
-    elections: int  # how often a node started to take itself for the primary
+    """Latency of each request, from its arrival at the client, in order of completion."""
+    elections: int  # number of times a node began to consider itself primary
     if not TYPE_CHECKING:  # pragma: no branch - or any name would pass
         __getattr__ = missing_attribute
 
@@ -111,7 +111,7 @@ class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
     refused: dict[NodeId, str]
     """Nodes that refused to recover after a restart, each with what its disk had lost."""
     from_schedule: dict[str, int] = {}  # like `happened`, for the faults that a schedule has added
-    crashes: int = 0  # number of crashes, without those that waited in vain for a write
+    crashes: int = 0  # number of crashes, excluding those whose triggering write never came
 
 
 def nemesis_record(cluster: Cluster) -> NemesisRecord | None:

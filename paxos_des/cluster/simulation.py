@@ -47,8 +47,8 @@ class Simulation:
     passes its internal `env`. For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what
     nodes print and log.
 
-    Use it in a `with` block, whose end stops and frees all nodes. The trace and `suite.verdict`
-    remain.
+    Use it as a context manager, which stops and frees all nodes on exit. The trace and
+    `suite.verdict` remain available.
     """
 
     def __init__(
@@ -165,8 +165,8 @@ class Simulation:
                     self._enable_crash(self.env, name)
 
     def advance(self, until_us: int, order: int | None = None) -> None:
-        """Simulate all that happens before a time, unless a violation or the stop condition comes
-        first. `LiveCluster` passes `order`, to include the first calls of that time.
+        """Simulate all events before the given time, stopping early at a violation or the stop
+        condition. `LiveCluster` passes `order` to include the first events at that time.
         """
         self._require_nodes()
         if self.env.has_stopped:
@@ -187,14 +187,14 @@ class Simulation:
 
     @property
     def enabled(self) -> list[EnabledEvent]:
-        """The pending events; without `env`, in the order of time."""
+        """The pending events, in time order unless `env` was passed."""
         return [] if self.env.has_stopped else self.env.pending_events()
 
     def step(
         self, event: EnabledEvent | None = None, action: Action = "happen"
     ) -> EnabledEvent | None:
-        """Let the next event happen, after the faults and SimPy processes that are due before it.
-        Return it, or None if the run is over. Searches use the arguments to choose another one.
+        """Execute and return the next event, after any faults and SimPy processes due before it.
+        Return None if the run is over. Searches use the arguments to pick a different event.
         """
         env, until_us = self.env, self.scenario.horizon_us
         with self.guarded():

@@ -16,7 +16,7 @@ from paxos_des.support.text import InputWarning
 
 
 class UntestedWarning(InputWarning):
-    """Runs pass without testing something that they were meant to test."""
+    """Warns that passing runs did not exercise something they were meant to test."""
 
 
 @once_per_scenario

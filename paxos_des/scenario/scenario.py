@@ -113,9 +113,9 @@ class _HasDefaultSettings(type):
 class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """What is simulated: a cluster, its workload, its faults, and when the run ends.
 
-    It takes the scenario keys as keywords; `protocol` can be a class. They become attributes:
-    `horizon="1s"` gives `horizon_us`. Some, such as `nodes` and `delay`, are internal objects: use
-    `to_dict()`. With your own protocol, those of Paxos keep their defaults.
+    Pass scenario keys as keyword arguments; `protocol` can be a class. Keys become attributes, so
+    `horizon="1s"` sets `horizon_us`. Some, such as `nodes` and `delay`, are internal objects, best
+    read through `to_dict()`. For a custom protocol, Paxos attributes keep their defaults.
 
     Raises
     ------
@@ -192,7 +192,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @classmethod
     def named(cls, name: str) -> "Scenario":
-        """Return a preset, or the scenario of a built-in bug or a file."""
+        """Return a built-in scenario, or the scenario from a built-in bug or a file."""
         if name not in cls.names():
             return as_scenario(name)
         return cls._preset(name).with_given_keys(())
@@ -217,17 +217,16 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     @classmethod
     @cache
     def names(cls) -> tuple[str, ...]:
-        """Return the names of the presets."""
+        """Return the names of the built-in scenarios."""
         return tuple(sorted(path.stem for path in SHIPPED.glob("*.toml")))
 
     @classmethod
     def load(
         cls, path: str | Path, *, protocol: object = None, settings: Iterable[str] = ()
     ) -> "Scenario":
-        """Return the scenario in a TOML file. Relative paths in it start at its folder.
+        """Load a TOML scenario, resolving relative paths against the file's directory.
 
-        `protocol` and `settings` (`KEY=VALUE`) change it before its keys are checked against each
-        other.
+        `protocol` and `settings` (`KEY=VALUE`) are applied before validation.
         """
         path = as_path(path)
         keys = resolve_paths(parse.read_toml(path), path.parent)
@@ -274,7 +273,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         return self.with_users_keys(("--set ", keys)) if keys else self
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the keys for a file or `from_dict`. Some defaults are left out."""
+        """Return the keys for a file or `from_dict`, omitting some defaults."""
         fields = self.fields
         keys = format_keys({key: getattr(self, key) for key in fields})
         if "nodes" not in keys and self.nodes.groups:  # for a protocol that may replace this one
@@ -472,7 +471,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def total_requests(self) -> int:
-        """`requests`, plus those of the protocol's own clients, and of faults that it waits for."""
+        """`requests`, plus the protocol's own requests and scripted ones that the run waits for."""
         return self.requests + self.scripted_requests + self.definition.further_requests(self)
 
     @cached_property

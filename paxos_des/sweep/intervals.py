@@ -102,8 +102,8 @@ def summarize(
     Parameters
     ----------
     column
-        A column of numbers, or of arrays of them. Names of the printed table work too, such as
-        `latency_p99`. Without one, the result is the summary that `sweep --csv` saves.
+        A column of numbers or arrays, or a printed metric such as `latency_p99`. If omitted, return
+        the summary that `sweep --csv` saves.
     by
         By default, the varied keys.
     statistic
@@ -112,8 +112,8 @@ def summarize(
     Returns
     -------
     pandas.DataFrame
-        The columns in `by`, the `estimate`, the ends `low` and `high` of its 95 % confidence
-        interval, and the number of `runs`. What is not known is NaN, and an open end is infinite.
+        The `by` columns, the `estimate`, the `low` and `high` bounds of its 95 % confidence
+        interval, and the number of `runs`. Unknown values are NaN, and open bounds are infinite.
 
     Raises
     ------
@@ -323,11 +323,11 @@ def warn_of_unanswered(table: pd.DataFrame, column: str, *, is_figure: bool = Fa
 
 
 def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataFrame:
-    """Return by how much the mean of a column differs from that at `base`.
+    """Return the difference between a column's mean and its mean at `base`.
 
-    Runs with the same seed are compared, so that the random choices that they share cancel out. If
-    other keys vary too, only those of their combinations count that both values have. The result
-    has a row for each other value of `by`, and the columns of `summarize`.
+    Runs are paired by seed, so shared random choices cancel out. If other keys vary too, only
+    combinations present on both sides are used. The result has one row per remaining value of `by`,
+    with the same columns as `summarize`.
     """
     check_columns(table, by)
     name, (column, statistic) = column, column_and_statistic(table, column, "mean")

@@ -23,58 +23,59 @@ _OF_CLIENTS = (Request, Reply, Redirect)
 MISSED_MARKS, REVIVED = "missed_marks", "revived_nodes"
 
 COLUMNS = {
-    "measured_requests": "number of requests that count",
-    "availability": "share of them that were answered before the deadline; see "
-    "[clients that are down](sweeps.md#clients-that-are-down)",
-    "unobserved": "share of the load whose outcome is not known because no client was up; the "
-    "true availability can be higher by this much",
-    "clients_down_us": "part of the time of `throughput` in which a client with requests left was "
+    "measured_requests": "number of requests in the measurement window",
+    "availability": "fraction of measured requests that met the deadline; see [clients that are "
+    "down](sweeps.md#clients-that-are-down)",
+    "unobserved": "fraction of the load with no known outcome because no client was up; true "
+    "availability may be higher by this much",
+    "clients_down_us": "time in the `throughput` window during which an unfinished client was "
     "crashed or paused",
-    "no_client_us": "part of that time in which no client was up",
-    "stopped_clients": "names of the clients that were down in that time",
+    "no_client_us": "time in that window with no client up",
+    "stopped_clients": "names of the clients that were down in that window",
     "late_by_timeout": "availability that the same seed gains with a `request_timeout` of a "
     "twentieth of the deadline; 0 if it gains none",
-    "unanswered": "number of them without an answer; they are the last ones in each list",
+    "unanswered": "number of measured requests with no response; they come last in each array",
     "deadline_us": "the deadline",
-    "latency_us": "time from the arrival of each request to its answer; without one, a lower bound",
-    "client_wait_us": "time from the arrival of each request until the client first sent it, "
-    "without the write to the client's own disk",
-    "throughput": "answers per second, from the warm-up to the end or until all are answered; "
-    "if they come in bursts, from one burst to a later one",
-    "start_up_bias": "estimated share by which `throughput` differs from an open load because the "
-    "first answers come after the warm-up",
-    "burst_bias": "share by which `throughput` differs from an open load, as far as one burst of "
-    "answers more or less explains it",
-    "queue_grows": "whether latencies grow steadily, because an open load is more than the cluster "
-    "can answer",
-    "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
-    "an answer; time in which no client waits is left out",
-    "no_answer_is_open": "whether that is a lower bound, because the run ended during that time or "
-    "in an outage, or no client was up for a time",
+    "latency_us": "time from each request's arrival to its response; a lower bound if there was "
+    "none",
+    "client_wait_us": "time from each request's arrival until it was first sent, excluding the "
+    "client's disk write",
+    "throughput": "responses per second, from the warm-up until the run ends or all requests "
+    "complete; bursty responses are measured from burst to burst",
+    "start_up_bias": "estimated relative difference between `throughput` and the open-loop load, "
+    "caused by responses starting after the warm-up",
+    "burst_bias": "relative difference between `throughput` and the open-loop load that a single "
+    "burst could explain",
+    "queue_grows": "whether latency grows steadily because the open-loop load exceeds capacity",
+    "no_answer_us": "longest stall after the warm-up, during which clients waited and none got a "
+    "response; idle time is excluded",
+    "no_answer_is_open": "whether `no_answer_us` is a lower bound, because the run ended during "
+    "that stall or an outage, or at some point no client was up",
     "ends_in_outage": "whether clients wait at the end without a quorum or a primary, or for much "
     "longer than usual",
-    "timeout_wait_us": "time by which that short timeout shortens `no_answer_us`; 0 if no request "
-    "is late",
-    "utilisation": "share of the time of `throughput` in which the busiest processor "
-    "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
+    "timeout_wait_us": "reduction in `no_answer_us` with the `late_by_timeout` timeout; 0 if no "
+    "request is late",
+    "utilisation": "utilisation of the busiest CPU in the `throughput` window; "
+    "`utilisation_leader` and similar columns cover each role with message costs",
     "leader_changes": "number of times that a node took the lead after the warm-up, except at "
     "time 0",
-    "false_elections": "number of those while another primary was running",
-    "primary_failed": "1 if a primary, or all nodes that can lead, failed, crashed or paused in "
-    "the whole run; 0 if only others of them did",
+    "false_elections": "number of leader changes while another primary was running",
+    "primary_failed": "1 if a primary, or every node that can lead, ever failed, crashed or "
+    "paused; 0 if only other potential leaders did",
     "leaderless_us": "length of each time without a running primary, between the warm-up and the "
     "end; a primary that is cut off counts as running",
-    "quorum_up": "share of the time after the warm-up in which enough voters were up: the quorums "
-    "that the primary needs, or any nodes that answered a write. Your own protocol needs a "
+    "quorum_up": "fraction of time after the warm-up with enough voters up: the quorums that the "
+    "primary needs, or any set of nodes that completed a write. A custom protocol needs a "
     "majority, or its `nodes_needed`",
-    "messages": "number of messages between nodes in the whole run, without those of clients; in "
-    "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
+    "messages": "number of messages between servers in the whole run; for Paxos, only Prepare, "
+    "Promise, Accept, Accepted and Nack",
     **hooks_of(protocol_named(DEFAULT_PROTOCOL), "summary").sweep_columns,
     "simulated_us": "simulated time of the whole run",
     "measured_from_us": "end of the warm-up",
-    "measured_until_us": "time after which an arriving request no longer counts",
-    "late_fault_us": "time of the first fault after all requests that count are answered, or have "
-    "no answer by their deadline; unless it only continues random or repeated ones",
+    "measured_until_us": "latest arrival time for a measured request",
+    "late_fault_us": "time of the first fault that came too late to be measured, after every "
+    "measured request completed or missed its deadline; excludes ongoing random or repeating "
+    "faults",
     MISSED_MARKS: "the marks in `must_reach` that the run did not reach, as a JSON list",
     REVIVED: "number of failed nodes that a `heal`, the nemesis or `extend` brought back early",
     DECIDED: "for a custom protocol without clients: 1 if a node called `learned` at any time in "

@@ -179,11 +179,10 @@ def common_scenario(
 
 
 def read_plan(path: str | Path, *, further: Vary | None = None) -> dict[str, Any]:
-    """Return the arguments of `sweep` that a TOML file contains.
+    """Read `sweep` arguments from a TOML plan.
 
-    `scenario` is a name, or a table of keys that change the scenario `from` (default: `steady`).
-    Relative paths start at the folder of the file. `further` keys are varied too, or replace the
-    values that the file has.
+    `scenario` is a name, or a table of keys that modify the scenario named by `from` (default:
+    `steady`). Paths are relative to the file. `further` adds varied keys or replaces their values.
 
     Raises
     ------

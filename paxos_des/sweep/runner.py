@@ -128,22 +128,22 @@ def sweep(
     scenario
         What all runs have in common. The default has a steady load.
     metrics
-        Further columns, by name. Each function gets a `Run` that violates no check, and returns a
-        number, or None if the run has none.
+        Extra columns, by name. Each function receives a `Run` with no violations, and returns a
+        number or None.
     extend
         As for `simulate`.
     out
-        A folder for the table and the failures. A stopped sweep continues there.
+        Directory for the table and failure files. An interrupted sweep resumes from it.
     jobs
         Number of processes, as for `fuzz`.
     executor
-        An `Executor` to use instead, for example that of a Dask client.
+        An `Executor` to use instead, such as a Dask client's.
     on_progress
-        Called with the number of finished runs, of all runs, and of violated ones.
+        Called with the counts of finished, total and violated runs.
     **settings
-        `replications`, the runs of each combination (default: 50); `seed`, that of the first one
-        (0); `warm_up`, before which no request is measured (`failed_at`); and `deadline`, the time
-        that an answer may take ("1s"). Any other keyword changes a key of the scenario.
+        `replications`, the runs per combination (default: 50); `seed`, the first seed (0);
+        `warm_up`, when measurement starts (`failed_at`); and `deadline`, the response time limit
+        ("1s"). Any other keyword sets a scenario key.
 
     Returns
     -------

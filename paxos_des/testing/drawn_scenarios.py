@@ -26,8 +26,8 @@ _DRAWS_MAX, _REJECTED_MAX = 8, 30
 def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
     """Return a strategy for legal scenarios: `@given(runs(scenarios(protocol=…)))`.
 
-    They shrink to a small cluster without faults. A keyword fixes a key of `Scenario`, or is a
-    strategy for it. The other keys are drawn to fit.
+    Scenarios shrink towards a small, fault-free cluster. Each keyword sets a `Scenario` key to a
+    value or a strategy, and the other keys are generated to match.
     """
     if fixed.keys() & {"acceptors_max", "leaders_max"}:
         fixed = compat("old_strategies").without_maximums(fixed)

@@ -138,7 +138,7 @@ class _Operation:
 
 
 class Linearizability(Check):
-    """The results that clients get are those of some sequential execution that respects real time.
+    """Client results match some sequential execution that respects real-time order.
 
     In other words, the replicated system behaves like a single copy: an operation that begins after
     another has completed sees its effect (Herlihy and Wing 1990).

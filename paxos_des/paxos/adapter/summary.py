@@ -8,15 +8,15 @@ from paxos_des.paxos.settings import settings_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 
 PARTS = {
-    "client_retry_us": "until the client asked the leader that proposed its command, or asked "
-    "again after a lost reply",
+    "client_retry_us": "until the client contacted the leader that proposed its command, or "
+    "retried after a lost reply",
     "election_us": "no primary was running",
-    "phase_1_us": "the leader prepared its ballot, refused ballots included",
+    "phase_1_us": "phase 1, including rejected ballots",
     "queueing_us": "the request waited in the client or for earlier slots, or the leader did "
     "something else",
-    "resend_us": "until the leader sent the last Accept again that was needed",
-    "phase_2_us": "from there until the leader had a quorum of votes",
-    "network_us": "the way to the leader and back",
+    "resend_us": "until the leader's last necessary retransmission of an Accept",
+    "phase_2_us": "from that Accept until the leader had a quorum of votes",
+    "network_us": "the round trip between the client and the leader",
 }
 """The columns of a sweep that add up to the latency, each with a sentence that explains it."""
 PAXOS_COLUMNS = {

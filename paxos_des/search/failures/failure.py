@@ -87,7 +87,7 @@ __getattr__ = lazy_getattr(__name__, {"replay": "paxos_des.search.failures.looku
 @old_attributes("judged_by_all", what="message", at_us="time_us")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """A schedule under which a check is violated.
+    """A counterexample: a schedule that violates a check.
 
     Attributes
     ----------
@@ -132,8 +132,8 @@ class Failure:
     ) -> "Failure | None":
         """Run a schedule, and return the failure; None if the check is not violated.
 
-        Overrides that the run did not use are left out. If the check has a deadline, the failure's
-        scenario gets a `default_seed`.
+        Unused overrides are dropped. If the check has a deadline, the failure's scenario gets a
+        `default_seed`.
         """
         scenario = as_scenario(scenario)
         checks = current_checks(scenario, (check,))
@@ -171,7 +171,7 @@ class Failure:
 
     @property
     def violation(self) -> Violation:
-        """The violation as the file has it, without evidence."""
+        """The violation as stored in the file, without evidence."""
         return saved_violation(self.check, self.message, self.time_us)
 
     def exactly(self) -> "Failure":
@@ -270,14 +270,14 @@ class Failure:
         return self.replay()._repr_html_()
 
     def save(self, path: str | Path) -> None:
-        """Write the failure to a file, completely or not at all."""
+        """Write the failure to a file atomically."""
         path = Path(path)
         check_size(self.scenario, short_path(path))
         write_text(path, format_json(self.to_dict()))
 
     def words(self) -> Words:
-        """Return `Run.words` of a replay; if that does not fit or has no end, what the overrides
-        ask for.
+        """Return `Run.words` from a replay. If the replay does not match or never finishes,
+        describe the overrides' intended effects instead.
         """
 
         def repeat(observe: Observe) -> bool:
@@ -291,7 +291,7 @@ class Failure:
             return narrate(self.scenario, self.schedule, None if self.violation.runaway else repeat)
 
     def to_dict(self, *, has_words: bool = True) -> dict[str, Any]:
-        """Return the content of the failure file. The words of its schedule take one replay."""
+        """Return the failure file's contents. Describing the schedule takes one replay."""
         says = self.words().overrides if has_words else ("",) * len(self.schedule)
         core = {} if self.core is None else {"core": list(self.core)}
         original = None if self.original is None else _packed(self.original)
@@ -323,8 +323,8 @@ class Failure:
     ) -> "Failure":
         """Read a failure from a file.
 
-        With `trust`, [any code that it names](failures.md#files-from-other-people) is imported.
-        `code` may have a `protocol` and `params`, which replace those of the file.
+        With `trust`, import [any code the file names](failures.md#files-from-other-people). `code`
+        can override the file's `protocol` and `params`.
         """
         with expecting("failure", path := as_path(path)):
             document = with_code(read_document(path), code or {})

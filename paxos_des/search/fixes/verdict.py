@@ -80,15 +80,15 @@ class Replayed:
     Attributes
     ----------
     verdict
-        "violated" if the bug shows again, "ok" if all runs pass, and else "unknown".
+        "violated" if the bug recurs, "ok" if all runs pass, and otherwise "unknown".
     run
-        Checked by the failure's check and, if that passes, by all checks, perhaps with a later
-        horizon. None after a `gap`, or an exception outside the nodes.
+        The replayed run. If the original check passes, all checks are applied, possibly with a
+        longer horizon. None after a `gap` or an exception outside the nodes.
     similar
-        The failure of a similar run or of the original one, if the schedule itself no longer
-        violates the check.
+        A counterexample from a similar or unshrunk run, if the saved schedule now passes.
     other
-        The failure of a similar run that has another bug, if that makes the verdict unknown.
+        A counterexample to a different bug, if a similar run found one and the verdict is therefore
+        unknown.
     stuck
         The `scenario` and `seed` of a run in which the fix deadlocks, if that makes the verdict
         unknown.
@@ -101,7 +101,7 @@ class Replayed:
     similar: Failure | None = None
     other: Failure | None = None
     stuck: StuckRun | None = None
-    progress: str | None = None  # with "ok": whether the code gets stuck, or why that is not judged
+    progress: str | None = None  # with "ok": the deadlock check's result, or why it was skipped
     is_progress_judged: bool = False  # with "ok": whether the runs could have shown a deadlock
 
     def __str__(self) -> str:
@@ -109,7 +109,7 @@ class Replayed:
 
     @property
     def has_same_digest(self) -> bool:
-        """Whether the run has exactly the events of the one that was saved."""
+        """Whether the run is identical to the saved one."""
         return self.run is not None and self.run.digest == self.failure.digest
 
     @property
@@ -140,10 +140,10 @@ def is_obsolete(replayed: Replayed) -> bool:
 
 @watching_calls("nothing")  # except in `Failure.replay`
 def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool = False) -> Replayed:
-    """Replay a failure with the code as it is now.
+    """Replay a failure against the current code.
 
-    As `paxos-des replay` does, it also tries [longer and similar runs](failures.md#after-a-fix),
-    and the original failure. With `keeps_horizon`, its own run does not go on for longer.
+    Like `paxos-des replay`, this also tries [longer and similar runs](failures.md#after-a-fix) and
+    the unshrunk original. `keeps_horizon` prevents the saved run from being extended.
     """
     failure = as_failure(failure)
     follow_edits(failure.scenario.protocol, sys._getframe(1))

@@ -103,19 +103,19 @@ def plot_metric(  # noqa: PLR0913
     table
         The result of `sweep`.
     axes
-        Where to draw; by default, in a new figure of pyplot. A name in this place is `y`.
+        Where to draw; defaults to a new pyplot figure. A string here is interpreted as `y`.
     x, by
-        The column on the horizontal axis, and those that name the lines. By default, the last
-        varied key and the others. With `x`, and `by` or `axes`, runs of further keys are mixed.
+        The x-axis column and the columns that distinguish lines; by default, the last varied key
+        and the rest. If you pass `x` with `by` or `axes`, runs are pooled across any other keys.
     y, statistic
         The measured column and its statistic, as for `summarize`.
     theory
-        A function that gets a dict with a point's values of `x` and `by`, among others, and returns
-        the expected value. That is drawn as a line.
+        A function returning the expected value, which is drawn as a line. It receives a dict that
+        includes the point's `x` and `by` values.
     steps
         Whether the quantity changes in steps, between two values of x.
     ax, hue
-        The names that seaborn has for `axes` and `by`.
+        seaborn-style aliases for `axes` and `by`.
 
     Raises
     ------
