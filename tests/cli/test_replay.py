@@ -59,7 +59,7 @@ def test_a_failure_that_no_longer_fails_ends_with_0(file: Path) -> None:
     code, printed, _ = in_process("replay", str(file))
 
     assert code == 0
-    assert "agreement is no longer violated, also in similar runs and " in printed
+    assert "agreement is no longer violated, even in similar runs and " in printed
     assert "and no other check is violated" in printed
 
 

@@ -94,7 +94,7 @@ def test_a_search_that_an_endless_handler_ends_blames_no_option():
     said = rows_of_search(source, "--handler-cpu-limit", "100ms")
 
     assert "did not terminate" in said
-    assert "--max-failures" not in said
+    assert "stopped after" not in said
 
 
 @pytest.mark.parametrize(

@@ -73,7 +73,7 @@ def assert_counts_of_search(text, found):
         shown + sum(found["not_shrunk"].values()) + len(found["not_replayed"]) == found["violated"]
     )
     assert found["behaviours_once"] <= found["behaviours"] <= found["schedules"]
-    shown = found["behaviours"] if found["behaviours"] > 1 else 0  # one tells no schedules apart
+    shown = found["behaviours"] if 1 < found["behaviours"] < found["schedules"] else 0
     assert number_in(text, "behaviours N") == (0 if found["failures"] else shown)
     assert number_in(text, "requests in N") in (0, found["unanswered"])
     assert found["unknown"] <= sum(found["undecided"].values())

@@ -258,8 +258,8 @@ class Failure:
         if self.is_edited or run.digest == self.digest:
             return ""
         return (
-            "This is no longer the saved run: with today's code, its schedule gives other events, "
-            "so a step may have another number.\n\n"
+            "This is no longer the saved run: with the current code, its schedule produces "
+            "different events, so step numbers may differ.\n\n"
         )
 
     def timeline(self, path: str | Path) -> None:
@@ -402,8 +402,9 @@ BEFORE_VARYING = "before varying"
 DEFAULT_SEARCH = "default search"
 """In `found`, if the search had no scenario: the names of the keys that the user has set."""
 OBSOLETE = (
-    "the failure is obsolete: by its nodes_needed, the protocol now need not go on under these "
-    "faults. If that is intended, delete the file and its test"
+    "the failure is obsolete: its faults leave fewer nodes than the protocol's current "
+    "nodes_needed, so progress is no longer required. If you meant to raise nodes_needed, delete "
+    "the file and its regression test"
 )
 NAMED_CHECKS = "checks"
 """In `found`, it is "safety" if the classic checks of Paxos have not judged the run."""

@@ -176,7 +176,9 @@ def _by_new_rules(replayed: Replayed) -> str:
         run = failure.simulate(failure.scenario.replace(**keys), failure.schedule, record="nothing")
         if run.verdict != "violated":
             options = " ".join(f"--set {key}={value}" for key, value in keys.items())
-            return f". This schedule does not fail by today's rules: for those, add {options}"
+            return (
+                f". This schedule does not fail under the current rules; to use them, add {options}"
+            )
     return ""
 
 
@@ -194,7 +196,7 @@ def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
     if not run.finished:
         reason += f", up to its horizon of {format_duration(run.scenario.horizon_us)}"
     if not (has_passed := run.verdicts[check] == "ok"):
-        reason += f", but {run.reasons.get(check, 'it had nothing to judge')}"
+        reason += f", but {run.reasons.get(check, 'it had nothing to check')}"
     with suppress(RunTooLongError, ScenarioError):  # the verdict does not need the longer run
         longer = run if keeps_horizon else _longer(failure, run)
         if (later := longer.first_violation) is not None:
@@ -251,7 +253,7 @@ def _replay(failure: Failure, *, keeps_horizon: bool) -> Replayed:
             return _violated_elsewhere(failure, run, where, similar)
     searched = search_again(failure, _budget(SEARCH_SHARE), others)
     if searched.failure is not None:
-        return _violated_elsewhere(failure, run, "with a seed of its search", searched.failure)
+        return _violated_elsewhere(failure, run, "in a rerun of the search", searched.failure)
     if doubt := _other_violation(failure, run, as_found):
         return Replayed(failure, "unknown", doubt, run)
     return _without_the_bug(failure, run, others, searched, keeps_horizon=keeps_horizon)
@@ -270,7 +272,7 @@ def _violated_elsewhere(failure: Failure, run: Run, where: str, similar: Failure
     reason = f"{failure.check} is violated {where}: {similar.message}"
     old, new = failure.violation.line, similar.violation.line
     if old and new and old.file == new.file and old.number != new.number:
-        reason += f". It was line {old.number}: unless that has moved, this is another bug"
+        reason += f". It was line {old.number}: unless that line has moved, this is a different bug"
     return Replayed(failure, "violated", reason, run, similar)
 
 
@@ -287,17 +289,17 @@ def _without_the_bug(
         reason = f"the saved schedule passes, but in a similar run, {other.violation}"
         return Replayed(failure, "unknown", reason, run, other=other)
     if doubt is None and never_recovers(others.reached):
-        doubt = f"{failure.check} is no longer violated, but no node ever ends its recovery"
+        doubt = f"{failure.check} is no longer violated, but no node ever finishes recovering"
     if doubt is not None:
         return Replayed(failure, "unknown", doubt, run)
     progress = judge_progress(failure, searched, _budget(PROGRESS_SHARE))
     if progress.stuck is not None:
         reason = f"{failure.check} is no longer violated, but {progress.sentence}"
         return Replayed(failure, "unknown", reason, run, stuck=progress.stuck)
-    reason = f"{failure.check} is no longer violated, also in similar runs"
-    reason += f" and {pluralize(searched.schedules, 'seed')}, and no other check is violated"
+    reason = f"{failure.check} is no longer violated, even in similar runs and a search of "
+    reason += f"{pluralize(searched.schedules, 'seed')}; no other check is violated"
     if run.unused_overrides:
-        reason += f"; the run no longer reaches {_unused(failure, run)}"
+        reason += f"; the run no longer uses {_unused(failure, run)}"
     if type(seed := failure.found.get("seed")) is int and seed >= searched.schedules:
         reason += f". These seeds prove little: the search found the bug with seed {seed}"
     return Replayed(
@@ -346,7 +348,7 @@ def _other_failures(
     events = _budget(SIMILAR_SHARE) * (UNFIT_FACTOR if run.unused_overrides else 1)
     if original is not None:
         if is_same_bug(as_found, original):
-            yield "by the schedule that was found, before shrinking", with_current_code(original, 0)
+            yield "by the original, unshrunk schedule", with_current_code(original, 0)
         again = original.simulate(original.scenario, original.schedule, checks=others.checks())
         others.note(again, original)
     for renamed in islice(with_other_names(failure, run), RENAMINGS_MAX):
@@ -356,21 +358,21 @@ def _other_failures(
     yield "in a similar run", find_again(failure, events, others)
     if original is not None:
         yield (
-            "in a run similar to the one that was found",
+            "in a run similar to the unshrunk one",
             find_again(original, events // 2, others),
         )
     stretched = find_stretched(failure, _budget(STRETCHED_SHARE), others)
     yield "if delayed messages take longer or are lost, or faults last longer", stretched
     # The search prefers short runs and other scenarios, so it may miss a bug of a late request.
     of_seed = find_again(as_searched(failure), _budget(SEEDS_SHARE), others)
-    yield "with a seed of its scenario", of_seed
+    yield "in a random run of its scenario", of_seed
 
 
 def _other_violation(failure: Failure, run: Run, as_found: Violation | None) -> str | None:
     """Say which other check the schedule violates, or the one that was found; None if none."""
     violation, found = run.first_violation, failure.original
     if violation is not None:
-        return f"the run now fails in another way: {violation.check} is {_what(violation)}"
+        return f"the run now fails differently: {violation.check} is {_what(violation)}"
     if found is None:
         return None
     violation = as_found
@@ -385,7 +387,7 @@ def _other_violation(failure: Failure, run: Run, as_found: Violation | None) -> 
     if violation is None or is_same_bug(violation, failure):
         return None
     return (
-        f"the saved schedule passes, but the schedule that was found violates {violation.check}: "
+        f"the saved schedule passes, but the unshrunk schedule violates {violation.check}: "
         f"{violation.message}"
     )
 
@@ -404,7 +406,7 @@ def _is_cut_short(failure: Failure, run: Run) -> bool:
 
 def _too_short(failure: Failure) -> str:
     horizon = format_duration(failure.scenario.horizon_us)
-    return f"{failure.check} had nothing to judge: the horizon of {horizon} ends the run too early"
+    return f"{failure.check} had nothing to check: the horizon of {horizon} ends the run too early"
 
 
 def _why_undecided(failure: Failure, run: Run, others: OtherBugs) -> str | None:
@@ -426,11 +428,11 @@ def _why_undecided(failure: Failure, run: Run, others: OtherBugs) -> str | None:
     if not any(_has_passed(one, check) for one in chain((run,), calm)):
         missing_progress = run.reasons.get("something-chosen", "").partition(",")[0]
         why = f": {missing_progress}" if missing_progress else ""
-        return f"{check} is no longer violated, but it had nothing to judge{why}"
+        return f"{check} is no longer violated, but it had nothing to check{why}"
     if failure.check != "liveness" and (missing := unanswered(failure, others)):
         return (
-            f"{check} is no longer violated, but clients get no answer to {' or '.join(missing)}, "
-            "although no message is lost"
+            f"{check} is no longer violated, but clients get no response to "
+            f"{' or '.join(missing)}, although no message is lost"
         )
     return None
 

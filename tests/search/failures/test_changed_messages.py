@@ -117,7 +117,7 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
     assert replay({})[0] == 0
     code, said = replay(no_reads)
     assert code == 3
-    assert "no answer to 'read'" in " ".join(said.split())
+    assert "no response to 'read'" in " ".join(said.split())
     assert replay({**no_reads, "self.reply(request)": "pass"}, "shrink")[0] == 3
 
 
@@ -147,7 +147,7 @@ def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
     replay = replay_after("Store", {}, *crashes)
     for change, what in ((mute, "requests after a restart"), (stored | early, "most requests")):
         code, said = replay(change)
-        assert (code, f"no answer to {what}" in " ".join(said.split())) == (3, True), said
+        assert (code, f"no response to {what}" in " ".join(said.split())) == (3, True), said
 
 
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")

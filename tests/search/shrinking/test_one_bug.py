@@ -62,7 +62,7 @@ def swapped(tmp_path, monkeypatch):
 
 def test_a_replay_passes_only_if_the_schedule_that_was_found_does(swapped):
     TwoBugs.wrong = (7,)
-    with pytest.raises(AssertionError, match="by the schedule that was found"):
+    with pytest.raises(AssertionError, match="by the original, unshrunk schedule"):
         assert_fixed(swapped)
     assert in_process("shrink", str(swapped))[0] == 0
     assert Failure.load(swapped).scenario.requests == 8
