@@ -8,8 +8,10 @@ from functools import partial
 from paxos_des.names import is_of_package
 from paxos_des.node.runtime.node_code import node_code
 from paxos_des.paxos.adapter.rounds import draw_rounds, has_own_operations, has_own_workload
+from paxos_des.paxos.settings import settings_of
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.drawing.partial_synchrony import are_heartbeats_timely
 from paxos_des.search.drawing.scenario_space import (
     CONTENTION,
     Aspect,
@@ -75,8 +77,23 @@ def _script(cluster: Scenario, random: Random, *, unit_us: int, own_types: list[
     if "horizon" in cluster.given_keys:
         return {"faults": faults}
     end_us = max((fault.at_us + fault.length_us for fault in faults), default=0)
-    horizon_us = end_us + _RECOVERY * unit_us + (cluster.liveness_deadline_us or 0)
-    return {"faults": faults, "horizon_us": horizon_us}
+    timing = _keys_for_synchrony(cluster)
+    deadline_us = timing.get("liveness_deadline_us", cluster.liveness_deadline_us)
+    horizon_us = end_us + _RECOVERY * unit_us + (deadline_us or 0)
+    return {"faults": faults, "horizon_us": horizon_us, **timing}
+
+
+def _keys_for_synchrony(cluster: Scenario) -> Keys:
+    """Make a run safety-only if `_late_copies` outlast its election timeout. If the deadline is the
+    user's, remove the slow links instead.
+    """
+    settings = settings_of(cluster)
+    delays = (link.delay for link in cluster.links if link.delay is not None)
+    if are_heartbeats_timely(settings.heartbeat_interval_us, settings.heartbeat_timeout, delays):
+        return {}
+    if cluster.liveness_deadline_us and "liveness_deadline" in cluster.given_keys:
+        return {"links": ()}
+    return {"liveness_deadline_us": None}
 
 
 def _own_types(protocol: ProtocolDefinition) -> list[str]:

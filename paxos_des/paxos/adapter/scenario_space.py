@@ -12,6 +12,12 @@ from paxos_des.node.runtime.commands import NOOP, commands_in
 from paxos_des.paxos.adapter.rounds_space import DEADLINE, KEYS_THAT_ALLOW_PROGRESS, rounds_space
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
+from paxos_des.search.drawing.partial_synchrony import (
+    DEADLINE_MIN,
+    DELAY_BOUND,
+    shortest_us,
+    unit_for_delay_us,
+)
 from paxos_des.search.drawing.scenario_space import (
     CONTENTION,
     FAULT_PERIOD,
@@ -23,6 +29,7 @@ from paxos_des.search.drawing.scenario_space import (
     duration,
     fixed_delays_us,
     last_fault_us,
+    message_delays,
     request_timeouts,
     time_range,
     values_of,
@@ -30,7 +37,18 @@ from paxos_des.search.drawing.scenario_space import (
 from paxos_des.sim.delays import median_us
 from paxos_des.testing.property_hooks import PropertyHooks
 
-_DELAY_US = 5_000
+_DELAY_US, _DELAY_US_MIN = 5_000, 10
+_HEARTBEAT_INTERVAL = 3
+_ELECTION_TIMEOUT = _HEARTBEAT_INTERVAL + DELAY_BOUND
+_TIMEOUTS = {
+    "retransmit_timeout": 2 * DELAY_BOUND + 1, "gap_timeout": 10, "catch_up_interval": 10,
+    "peer_timeout": 20, "lease_duration": 20, "request_timeout": 20,
+}  # fmt: skip
+_RETRIES_PER_DEADLINE = 20
+"""A client may have to try every crashed leader before it finds the primary."""
+_DEADLINE_OF_SLOW_LINKS = 100
+"""Timeouts grow with the tail of a user's delays only while the deadline lasts this many units.
+Beyond that, a few retries would miss it."""
 _STATE_MACHINES = (
     {"state_machine": "register", "operations": {"write": 1, "read": 2}},
     {"state_machine": "list", "operations": {"append": 3, "read": 1}},
@@ -39,13 +57,14 @@ _STATE_MACHINES = (
 
 
 def paxos_space(fixed: Keys) -> Space:
-    unit_us = _delay_us(fixed)
-    faults = _faults(fixed, unit_us)
-    space = common_space(fixed, unit_us, FAULT_PERIOD * unit_us, faults, "acceptor")
+    unit_us, pace_us = _delay_us(fixed), _pace_us(fixed)
+    faults = _faults(fixed, unit_us, pace_us)
+    space = common_space(fixed, unit_us, FAULT_PERIOD * pace_us, faults, "acceptor")
     failed = fixed.get("failed_leaders", 0)
     may_lease = _may_lease(fixed)
+    short_runs = _short_runs(fixed, _timeout_unit_us(fixed))
     return space | {
-        "acceptors": _acceptors(fixed, change_every_us=20 * unit_us),
+        "acceptors": _acceptors(fixed, change_every_us=20 * pace_us),
         "standby": Aspect([{}], [{"standby_acceptors": count} for count in (1, 2, 3, 5, 10)]),
         "lag": Aspect([{}], [{"reconfiguration_lag": 3}]),
         "leaders": values_of(
@@ -59,21 +78,33 @@ def paxos_space(fixed: Keys) -> Space:
         "state machine": Aspect([{}, *_STATE_MACHINES], space["state machine"].spares),
         "snapshots": values_of("snapshot_interval", ("never", "never", 2)),
         "reads": values_of("reads", ("log", "log", "lease") if may_lease else ("log",), ("lease",)),
-        "timeouts": Aspect([{
-            **request_timeouts(20 * unit_us, fixed),
-            **time_range("backoff", unit_us // 5, 2 * unit_us, fixed),
-            "retransmit_timeout": duration(5 * unit_us),
-            "batch_wait": duration(unit_us),
-            "gap_timeout": duration(10 * unit_us),
-            "catch_up_interval": duration(10 * unit_us),
-            "peer_timeout": duration(20 * unit_us),
-            "lease_duration": duration(20 * unit_us),
-            "heartbeat_interval": duration(3 * unit_us),
-            "heartbeat_timeout": f"uniform {duration(5 * unit_us)} {duration(10 * unit_us)}",
-            "stop_when": "learned",
-        }]),
-        CONTENTION: _duels(fixed, unit_us)._replace(further=_short_runs(fixed, unit_us)),
+        "timeouts": Aspect([{**_timeouts(fixed), "stop_when": "learned"}]),
+        CONTENTION: _duels(fixed, unit_us)._replace(further=short_runs),
     }  # fmt: skip
+
+
+def _timeouts(fixed: Keys) -> Keys:
+    unit_us = _timeout_unit_us(fixed)
+    interval_us, election_us = _HEARTBEAT_INTERVAL * unit_us, _ELECTION_TIMEOUT * unit_us
+    request_us = _TIMEOUTS["request_timeout"] * unit_us
+    if deadline_us := fixed.get("liveness_deadline_us"):
+        two_round_trips_us = 4 * DELAY_BOUND * unit_us
+        request_us = min(request_us, max(two_round_trips_us, deadline_us // _RETRIES_PER_DEADLINE))
+        # Each heartbeat key must fit the user's value of the other.
+        if "heartbeat_timeout" in fixed:
+            timeout_us = shortest_us(fixed["heartbeat_timeout"])
+            spare_us = timeout_us - DELAY_BOUND * unit_us
+            interval_us = max(min(interval_us, spare_us), timeout_us // _ELECTION_TIMEOUT)
+        own_unit_us = fixed.get("heartbeat_interval_us", 0) // _HEARTBEAT_INTERVAL
+        election_us = _ELECTION_TIMEOUT * max(unit_us, own_unit_us)
+    return {
+        **{key: duration(units * unit_us) for key, units in _TIMEOUTS.items()},
+        **request_timeouts(request_us, fixed),
+        **time_range("backoff", unit_us // 5, 2 * unit_us, fixed),
+        "batch_wait": duration(unit_us),
+        "heartbeat_interval": duration(interval_us),
+        "heartbeat_timeout": f"uniform {duration(election_us)} {duration(2 * election_us)}",
+    }
 
 
 def _duels(fixed: Keys, unit_us: int) -> Aspect:
@@ -220,6 +251,7 @@ def _failover(fixed: Keys, unit_us: int) -> Keys:
         **_busy_clients(fixed, unit_us, requests=12, think=10),
         **request_timeouts(20 * unit_us, fixed),
         "leaders": 2, "heartbeats": "on", "drop": 0.02, "nemesis": "none",
+        "delay": message_delays(unit_us, has_deadline=True)[0],
         "faults": [
             {"at": duration(5 * unit_us), "crash": "primary", "duration": "1us"},
             {"at": duration(20 * unit_us), "crash": "primary"},
@@ -240,17 +272,52 @@ def _needs_election(fixed: Keys) -> bool:
 
 
 def _delay_us(fixed: Keys) -> int:
-    """Return the typical delay of a message that fits the fixed times."""
+    """Return the time unit of generated delays. With a deadline, it is short enough for the
+    deadline and for the user's timeouts: see `partial_synchrony`.
+    """
+    deadline_us = fixed.get("liveness_deadline_us")
+    if not deadline_us:
+        return _pace_us(fixed)
+    limits_us: list[int] = [_pace_us(fixed), deadline_us // DEADLINE_MIN]
+    for key, units in _TIMEOUTS.items():
+        if f"{key}_us" in fixed:
+            limits_us.append(fixed[f"{key}_us"] // units)
+    if "heartbeat_timeout" in fixed:
+        timeout_us = shortest_us(fixed["heartbeat_timeout"])
+        limits_us.append(timeout_us // _ELECTION_TIMEOUT)
+        spare_us = timeout_us - fixed.get("heartbeat_interval_us", 0)
+        if spare_us > 0:  # otherwise no delay is short enough
+            limits_us.append(spare_us // DELAY_BOUND)
+    return max(_DELAY_US_MIN, min(limits_us))
+
+
+def _timeout_unit_us(fixed: Keys) -> int:
+    """Return the time unit of generated timeouts. With a deadline, it is long enough for the tail
+    of the user's delays, and not just for their median.
+    """
+    deadline_us: int | None = fixed.get("liveness_deadline_us")
+    if not deadline_us:
+        return _pace_us(fixed)
+    usual_us = min(_pace_us(fixed), deadline_us // DEADLINE_MIN)
+    tail_us = max(fixed_delays_us(fixed, unit_for_delay_us))
+    tail_us = min(tail_us, deadline_us // _DEADLINE_OF_SLOW_LINKS)
+    return max(_DELAY_US_MIN, usual_us, tail_us, *fixed_delays_us(fixed))
+
+
+def _pace_us(fixed: Keys) -> int:
+    """Return the time unit of faults and requests, which fits the slowest of the fixed times."""
     ends_us = [last_fault_us(fixed), *(one.at_us for one in fixed.get("reconfigurations", ()))]
     timeout = fixed.get("heartbeat_timeout")
     usual_us = min(_DELAY_US, fixed.get("horizon_us", 10**9) // (2 * FAULT_PERIOD))
+    if deadline_us := fixed.get("liveness_deadline_us"):
+        usual_us = min(usual_us, deadline_us // DEADLINE_MIN)
     return int(
         max(
-            10,
+            _DELAY_US_MIN,
             usual_us,
             *fixed_delays_us(fixed),
             max(ends_us) // FAULT_PERIOD,
-            fixed.get("heartbeat_interval_us", 0) // 3,
+            fixed.get("heartbeat_interval_us", 0) // _HEARTBEAT_INTERVAL,
             0 if timeout is None else median_us(timeout) // 8,
         )
     )
@@ -287,7 +354,7 @@ def _elections(fixed: Keys) -> Aspect:
     return Aspect(takeovers if _needs_election(fixed) else [*takeovers, duel, duel])
 
 
-def _faults(fixed: Keys, unit_us: int) -> list[Keys]:
+def _faults(fixed: Keys, unit_us: int, pace_us: int) -> list[Keys]:
     """Return settings of the nemesis: frequent short faults, and rarer long ones."""
     swarm = {
         "kinds": "swarm",
@@ -303,8 +370,8 @@ def _faults(fixed: Keys, unit_us: int) -> list[Keys]:
     return [
         {
             **mix,
-            "every": duration(max(1_000, every * unit_us)),
-            "lasts": [duration(unit_us / 5), duration(longest * unit_us)],
+            "every": duration(max(1_000, every * pace_us)),
+            "lasts": [duration(pace_us / 5), duration(longest * pace_us)],
         }
         for mix in mixes
         for every, longest in ((8, 19), (3, 4))
@@ -336,7 +403,9 @@ def _space_of_2009(fixed: Keys) -> Space:
     }  # fmt: skip
     plain = [one for one in duels if one.get("nemesis", "none") == "none"]
     options = [one for one in plain if "state_machine" not in one]
-    space[CONTENTION] = Aspect([*options, stragglers, competing])
+    if not fixed.get("liveness_deadline_us"):
+        options += [stragglers, competing]
+    space[CONTENTION] = Aspect(options)
     return space
 
 

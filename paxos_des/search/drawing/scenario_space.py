@@ -6,8 +6,9 @@ from typing import Any, NamedTuple
 from paxos_des.scenario.groups import declared_sizes, searched_counts, usual_counts
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.drawing.partial_synchrony import DELAY_BOUND
 from paxos_des.sim.choices import Random
-from paxos_des.sim.delays import median_us
+from paxos_des.sim.delays import Delay, median_us
 
 Keys = Mapping[str, Any]
 
@@ -59,11 +60,11 @@ def time_range(key: str, low_us: int, high_us: int, fixed: Keys) -> dict[str, st
     }
 
 
-def fixed_delays_us(fixed: Keys) -> list[int]:
-    """Return the typical delays of messages and disks that fixed keys imply."""
+def fixed_delays_us(fixed: Keys, measure: Callable[[Delay], int] = median_us) -> list[int]:
+    """Return the delays of messages and disks that fixed keys imply; by default, typical ones."""
     delays = [fixed.get(key) for key in ("delay", "fsync")]
     delays += [rule.delay for rule in fixed.get("links", ())]
-    found = [median_us(one) for one in delays if one is not None]
+    found = [measure(one) for one in delays if one is not None]
     if fixed.get("latency_matrix") is not None:
         found += [delay_us for _, _, delay_us in fixed["latency_matrix"].delays]
     for costs in filter(None, map(fixed.get, ("receive_cost", "send_cost"))):
@@ -94,6 +95,17 @@ def sets_faults(protocol: ProtocolDefinition, fixed: Keys) -> bool:
     return any(fixed.get(key) for key in (*keys, "failed_nodes", "failed_at_us", "failed_for_us"))
 
 
+def message_delays(unit_us: int, *, has_deadline: bool) -> tuple[str, ...]:
+    """Return the options for `delay`. A deadline makes them bounded: see `partial_synchrony`."""
+    typical, short, long = (duration(unit_us * factor) for factor in (1, 0.2, DELAY_BOUND))
+    even = f"uniform {short} {long}"
+    if has_deadline:
+        skewed = f"quantiles 0:1us 0.5:{short} 0.85:{typical} 1:{long}"
+        return even, skewed, f"bimodal {short} {long} 0.3"
+    tail = f"quantiles 0:{short} 0.5:{typical} 0.85:{long} 1:{duration(30 * unit_us)}"
+    return even, f"exponential {typical}", tail
+
+
 def common_space(
     fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Keys], group: str
 ) -> Space:
@@ -115,9 +127,9 @@ def common_space(
     ]
     nemeses += [{**one, "leaves": ["crash", "isolated", "mute"]} for one in nemeses[::2]]
     faulty = values_of("nemesis", ("none", *nemeses))
-    typical, short, long = (duration(delay_us * factor) for factor in (1, 0.2, 2))
-    tail = f"quantiles 0:{short} 0.5:{typical} 0.85:{long} 1:{duration(30 * delay_us)}"
-    cost = duration(delay_us / 100)
+    # Queues add to the delay of a message, so they must drain quickly if there is a deadline.
+    service_us = delay_us / _QUEUE_LENGTH if deadline_us else delay_us
+    cost = duration(service_us / 100)
     # Messages can have any size, so a bandwidth can break any bound on their delay.
     is_timed = deadline_us or not fixed.keys().isdisjoint(("delay", "latency_matrix", "links"))
     rate = {} if is_timed else {"bandwidth": f"{max(1, _MESSAGE_BITS * 10**8 // delay_us)}bit/s"}
@@ -134,15 +146,15 @@ def common_space(
             {"arrivals": "open", **arriving},
             {"arrivals": "poisson", "arrival_rate": min(max(3e7 / period_us, 0.001), 1e6)},
         ], [{**thinking, **arriving, "max_in_flight": 1}]),
-        "delay": values_of("delay", (f"uniform {short} {long}", f"exponential {typical}", tail)),
+        "delay": values_of("delay", message_delays(delay_us, has_deadline=bool(deadline_us))),
         # Heavy loss never ends, so no protocol could meet a deadline.
         "drop": values_of("drop", (0, 0.01) if deadline_us else (0, 0.02, 0.1, 0.2, 0.3)),
         "duplicate": values_of("duplicate", (0, 0.05, 0.3)),
         "pump": values_of("pump", ("plain", "plain", "plain", "adversarial")),
         "transport": values_of("transport", (*["datagram"] * 5, "ordered")),
-        "transport retry": Aspect([{"transport_retry": long}]),
+        "transport retry": Aspect([{"transport_retry": duration(2 * delay_us)}]),
         "processors": Aspect([{}, {}, rate, {"receive_cost": cost, "send_cost": cost}]),
-        "pump wait": Aspect([{"pump_wait": short}]),
+        "pump wait": Aspect([{"pump_wait": duration(service_us * 0.2)}]),
         "fsync": values_of("fsync", ("0us", f"uniform 1us {duration(delay_us / 2)}")),
         "nemesis": _with_failed_node(faulty, fixed, group, until_us),
         "state machine": Aspect([{}], [
