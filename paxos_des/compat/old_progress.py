@@ -13,8 +13,10 @@ from paxos_des.node import Node
 from paxos_des.node.runtime.client import Client
 from paxos_des.paxos.basic_proposer import BasicProposer
 from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.lease import Lease
 from paxos_des.paxos.messages import Promise
 from paxos_des.paxos.proposer import Phase1
+from paxos_des.paxos.stable_proposer import StableProposer
 
 
 def create_with_old_rules(
@@ -42,19 +44,31 @@ def _use_old_rules(node: Node) -> None:
     if isinstance(node, Client):
         vars(node).update(_keeps_primary=_nothing, _knows_better=_nothing)
     elif isinstance(node, Leader):
-        vars(node).update(_lower_primary=_nothing, _complete_reconfiguration=_nothing)
+        _replace(node, Leader, _lower_primary=_nothing, _complete_reconfiguration=_nothing)
         if node.lease is not None:
-            vars(node.lease).update(_repeat_prepare=_nothing)
+            _replace(node.lease, Lease, _repeat_prepare=_nothing)
         proposer = getattr(node.proposer.on_backoff, "__self__", node.proposer)  # behind a wrapper
         if isinstance(proposer, BasicProposer):
-            vars(proposer).update(
+            _replace(
+                proposer,
+                BasicProposer,
                 _discover_again=MethodType(_discover_anew, proposer),
                 _answers_discovery=_has_same_ballot,
                 _count_if_missed=_nothing,
                 _fill_further=_nothing,
             )
         else:
-            vars(proposer).update(_is_due_to_lease=_nothing, _lacks_only_replaced=_nothing)
+            _replace(
+                proposer, StableProposer, _is_due_to_lease=_nothing, _lacks_only_replaced=_nothing
+            )
+
+
+def _replace(part: object, owner: type, **methods: object) -> None:
+    """Replace methods of `owner`, but not a variant's own members: see `paxos.private_names`."""
+    for name, method in methods.items():
+        vars(part)[f"_{owner.__name__}_{name}"] = method
+        if getattr(type(part), name, None) is getattr(owner, name):
+            vars(part).setdefault(name, method)
 
 
 def _nothing(*_: object) -> None:

@@ -44,6 +44,14 @@ def inherit_from_mixins(kind: Any, owner: type) -> None:  # noqa: ANN401 - a nod
             setattr(kind, name, vars(later[0])[name])
 
 
+def built_in(instance: object, name: str) -> Any:  # noqa: ANN401 - of the member's type
+    """Return a newer member even if it has given way; None if the class does not inherit one."""
+    for kind in type(instance).__mro__:
+        if isinstance(found := vars(kind).get(name), _NewerMember):
+            return found._member.__get__(instance, type(instance))
+    return None
+
+
 class _NewerMember:
     def __init__(self, member: Any) -> None:  # noqa: ANN401 - any descriptor
         self._member = member
@@ -62,7 +70,9 @@ def _is_own(kind: type, owner: type, name: str) -> bool:
     """Return whether a subclass of `owner` uses a name for something of its own."""
     later = kind.__mro__[kind.__mro__.index(owner) + 1 :]
     others = (one for one in kind.__mro__ if one is not owner)
-    return any(name in vars(one) for one in later) or any(_sets(one, name) for one in others)
+    inherited = (vars(one)[name] for one in later if name in vars(one))
+    is_inherited = any(not isinstance(member, _NewerMember) for member in inherited)
+    return is_inherited or any(_sets(one, name) for one in others)
 
 
 def _sets(kind: type, name: str) -> bool:

@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from paxos_des.names import NodeId
+from paxos_des.node.newer_members import gives_way
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Message, Nack, Prepare, Promise
+from paxos_des.paxos.private_names import Alias
 from paxos_des.paxos.proposer import Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
@@ -60,8 +62,8 @@ class BasicProposer(Proposer):
         self.waiting: deque[Command | Batch] = deque()  # until the next acceptors are known
         self.discovery: Phase1 | None = None  # asks which slots are in use
         self.has_led = False
-        self._missed_slots = 0  # in a row
-        self._gaps_below: Slot = 0  # slots below are filled as soon as their acceptors are known
+        self.__missed_slots = 0  # in a row
+        self.__gaps_below: Slot = 0  # slots below are filled as soon as their acceptors are known
 
     def start(self) -> None:
         leader = self.leader
@@ -78,7 +80,7 @@ class BasicProposer(Proposer):
         self.in_flight.clear()
         self.waiting.clear()
         self.discovery = None
-        self._missed_slots = self._gaps_below = 0
+        self.__missed_slots = self.__gaps_below = 0
 
     def propose(self, command: Command | Batch) -> None:
         if self.leader.has_free_slot():
@@ -134,8 +136,8 @@ class BasicProposer(Proposer):
             if isinstance(command, (Command, Batch)) and not self.leader.is_done(command):
                 # Another value won the slot: the command goes on in a slot of its own.
                 self.propose(command)
-        if self._gaps_below:
-            self._fill_further()
+        if self.__gaps_below:
+            self.__fill_further()
         while self.waiting and self.leader.has_free_slot():
             command = self.waiting.popleft()
             if not self.leader.is_done(command):
@@ -144,11 +146,11 @@ class BasicProposer(Proposer):
     def resend(self) -> None:
         if self.discovery is not None:
             if self.discovery.was_idle:
-                self._discover_again(self.discovery)
+                self.__discover_again(self.discovery)
             else:
                 self.discovery.was_idle = True
-        elif self._missed_slots > MISSED_SLOTS_MAX:
-            self._missed_slots = 0
+        elif self.__missed_slots > MISSED_SLOTS_MAX:
+            self.__missed_slots = 0
             self.discovery = self.prepare_all()
         for proposal in self.in_flight.values():
             if proposal.was_idle:
@@ -160,8 +162,9 @@ class BasicProposer(Proposer):
         for slot in gaps:
             self._begin(slot, NOOP)
         if self.leader.next_slot > self.leader.configurations.end:
-            self._gaps_below = self.leader.next_slot
+            self.__gaps_below = self.leader.next_slot
 
+    @gives_way
     def propose_noops(self, below: Slot) -> None:
         while self.leader.next_slot < below and self.leader.has_free_slot():
             self._begin(self.leader.take_slot(), NOOP)
@@ -184,9 +187,9 @@ class BasicProposer(Proposer):
         slot, ballot = proposal.slot, phase1.ballot
         value = self._voted(phase1.promises) or proposal.command
         if value is not proposal.command:
-            self._count_if_missed(proposal, phase1)
-        elif self._missed_slots:
-            self._missed_slots = 0
+            self.__count_if_missed(proposal, phase1)
+        elif self.__missed_slots:
+            self.__missed_slots = 0
         proposal.phase = SlotPhase2(ballot, value)
         self.leader.trace(Phase1CompleteEvent, ballot, tuple(phase1.promises), slot)
         self._send_to_all(slot, Accept(slot, ballot, value))
@@ -203,14 +206,14 @@ class BasicProposer(Proposer):
             return
         reported = chain.from_iterable(phase1.promises.values())
         has_heard = any(leader.learner.voters(proposal.slot, vote.ballot) for vote in reported)
-        self._missed_slots = 0 if has_heard else self._missed_slots + 1
+        self.__missed_slots = 0 if has_heard else self.__missed_slots + 1
 
     def _fill_further(self) -> None:
         """Fill old slots whose acceptors are known by now, without another `gap_timeout`."""
         learner, end = self.leader.learner, self.leader.configurations.end
-        slots = range(learner.first_unlearned, min(self._gaps_below, end))
-        if self._gaps_below <= end:
-            self._gaps_below = 0
+        slots = range(learner.first_unlearned, min(self.__gaps_below, end))
+        if self.__gaps_below <= end:
+            self.__gaps_below = 0
         self.fill(
             [one for one in slots if one not in learner.learned and one not in self.in_flight]
         )
@@ -237,7 +240,7 @@ class BasicProposer(Proposer):
 
     def _on_discovered(self, sender: NodeId, promise: Promise) -> None:
         discovery = self.discovery
-        if discovery is None or not self._answers_discovery(promise, discovery):
+        if discovery is None or not self.__answers_discovery(promise, discovery):
             return
         discovery.was_idle = False
         discovery.promises[sender] = promise.votes
@@ -259,3 +262,11 @@ class BasicProposer(Proposer):
             case SlotPhase2(ballot, value):
                 voters = self.leader.learner.voters(slot, ballot)
                 self.ask_again(acceptors, voters, Accept(slot, ballot, value))
+
+    # A variant may use these names for something else: see `private_names`.
+    _missed_slots = Alias(int)
+    _gaps_below = Alias(int)
+    __count_if_missed = _count_if_missed
+    __fill_further = _fill_further
+    __discover_again = _discover_again
+    __answers_discovery = _answers_discovery

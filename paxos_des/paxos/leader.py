@@ -52,7 +52,8 @@ from paxos_des.paxos.messages import (
     Standing,
     about_unknown,
 )
-from paxos_des.paxos.proposer import BallotGenerator, Proposer
+from paxos_des.paxos.private_names import Alias
+from paxos_des.paxos.proposer import BallotGenerator, Proposer, use_up_slots
 from paxos_des.paxos.quorum import Quorums
 from paxos_des.paxos.quorum_check import QuorumChecker
 from paxos_des.paxos.reconfiguration import Configuration, Configurations, ReconfigurableLearner
@@ -79,8 +80,8 @@ class Leader(Node):
     batcher: Batcher | None = None
     _quorum_checker: QuorumChecker | None = None
     # The senders of the last two heartbeats, as long as it follows none of them.
-    _unfollowed_senders: tuple[NodeId, ...] = ()
-    _awaited_start: Slot = 0  # of the latest configuration, at the last look
+    __unfollowed_senders: tuple[NodeId, ...] = ()
+    __awaited_start: Slot = 0  # of the latest configuration, at the last look
 
     def __init__(
         self,
@@ -202,7 +203,7 @@ class Leader(Node):
                 self._quorum_checker.on_timer()
             case "resend":
                 self.proposer.resend()
-                self._complete_reconfiguration()
+                self.__complete_reconfiguration()
                 self.set_timer_us(RESEND, self.settings.retransmit_timeout_us)
             case "fill":
                 self._fill_gaps()
@@ -234,8 +235,8 @@ class Leader(Node):
         self.trace(PrimaryEvent, primary)
         was_primary, self.is_primary = self.is_primary, primary == self.name
         self.primary = primary
-        if self._unfollowed_senders:
-            self._unfollowed_senders = ()
+        if self.__unfollowed_senders:
+            self.__unfollowed_senders = ()
         if self.is_primary and not was_primary:
             self._lead()
         elif was_primary and not self.is_primary:
@@ -259,6 +260,8 @@ class Leader(Node):
         self.proposed.clear()
         self.gaps.clear()
         self.proposer.stop()
+        if isinstance(self.proposer, StableProposer):  # its `stop` may not call `super()`
+            StableProposer._end_lease_wait(self.proposer)
         self.cancel_timer(RESEND)
         self.cancel_timer(FILL)
         for part in (self.truncation, self.lease, self.batcher):
@@ -293,9 +296,9 @@ class Leader(Node):
         if comes_first and self.primary != sender:
             self.follow(sender)
         if not comes_first and not self.is_primary:
-            self._unfollowed_senders = (*self._unfollowed_senders[-1:], sender)
-        elif self._unfollowed_senders:
-            self._unfollowed_senders = ()
+            self.__unfollowed_senders = (*self.__unfollowed_senders[-1:], sender)
+        elif self.__unfollowed_senders:
+            self.__unfollowed_senders = ()
         set_random_timer(self, SILENCE, self.settings.heartbeat_timeout)
         if self.truncation is not None:
             self.truncation.answer(sender)
@@ -306,7 +309,7 @@ class Leader(Node):
 
         It does if this leader follows nobody, or has heard no other between two of its heartbeats.
         """
-        senders = self._unfollowed_senders
+        senders = self.__unfollowed_senders
         if senders and (self.primary is None or senders.count(senders[-1]) > 1):
             return senders[-1]
         return None
@@ -368,7 +371,7 @@ class Leader(Node):
             self._reply(name)
             return
         if not self.is_primary:
-            primary = self._lower_primary() or self.primary
+            primary = self.__lower_primary() or self.primary
             if primary is not None:
                 self.send(command.client, Redirect(command.sequence, primary))
             return
@@ -509,9 +512,9 @@ class Leader(Node):
         """
         if not self.configurations.can_change or self.settings.max_slots is not None:
             return
-        start, self._awaited_start = self._awaited_start, self.configurations.now.start
+        start, self.__awaited_start = self.__awaited_start, self.configurations.now.start
         if 0 < start - self.next_slot <= NOOPS_MAX:
-            self.proposer.propose_noops(min(start, self.learner.first_unlearned + NOOPS_AT_ONCE))
+            use_up_slots(self.proposer, min(start, self.learner.first_unlearned + NOOPS_AT_ONCE))
 
     # Slots.
 
@@ -554,3 +557,9 @@ class Leader(Node):
     def on_request(self, request: Any) -> None:  # noqa: ANN401 - `paxos_des.Request`
         """Handle a request for a subclass that overrides this; else `on_message` gets it."""
         self._on_request(Command(*request))
+
+    # A variant may use these names for something else: see `private_names`.
+    _unfollowed_senders = Alias(tuple)
+    _awaited_start = Alias(int)
+    __lower_primary = _lower_primary
+    __complete_reconfiguration = _complete_reconfiguration

@@ -39,6 +39,7 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.paxos.messages import Granted, Prepare, Renew, Reply
+from paxos_des.paxos.private_names import Alias
 from paxos_des.paxos.reconfiguration import change_in
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.replica import Replica
@@ -83,7 +84,7 @@ class Lease:
         self.requests: dict[int, LeaseAttempt] = {}  # by number, until their time is over
         self.number = 0
         self.reads: deque[tuple[Slot, Command]] = deque()  # until all below the slot is applied
-        self._grantors = Grantors(NULL_BALLOT, 0)
+        self.__grantors = Grantors(NULL_BALLOT, 0)
 
     def start(self) -> None:
         self._set_renew()
@@ -108,10 +109,10 @@ class Lease:
 
     def on_granted(self, sender: NodeId, granted: Granted) -> None:
         """Count a grant, and drop older requests once a younger one is granted."""
-        if granted.ballot > self._grantors.ballot:
-            self._grantors = Grantors(granted.ballot, self.number)
-        if granted.ballot == self._grantors.ballot:
-            self._grantors.names.add(sender)
+        if granted.ballot > self.__grantors.ballot:
+            self.__grantors = Grantors(granted.ballot, self.number)
+        if granted.ballot == self.__grantors.ballot:
+            self.__grantors.names.add(sender)
         request = self.requests.get(granted.number)
         if request is None or request.ballot != granted.ballot:
             return
@@ -128,7 +129,7 @@ class Lease:
         else:
             assert timer.slot is not None, timer
             del self.requests[timer.slot]
-            self._repeat_prepare()
+            self.__repeat_prepare()
 
     def try_read(self, command: Command) -> bool:
         """Answer a read as soon as possible; return False if it has to go through the log."""
@@ -153,7 +154,7 @@ class Lease:
         """Ask for more promises, as the lease has ended. An acceptor that has missed the `Prepare`
         votes, but grants nothing.
         """
-        leader, grantors = self.leader, self._grantors
+        leader, grantors = self.leader, self.__grantors
         waited_us = (self.number - grantors.since_number) * self.held_us // RENEWALS_PER_LEASE
         is_overdue = waited_us >= 2 * leader.settings.retransmit_timeout_us  # as at a second look
         if is_overdue and grantors.ballot == leader.proposer.current_ballot():
@@ -180,6 +181,10 @@ class Lease:
     def _set_renew(self) -> None:
         """Renew so often that two requests may be lost."""
         self.leader.set_timer_us(RENEW, max(self.held_us // RENEWALS_PER_LEASE, 1))
+
+    # A variant may use these names for something else: see `private_names`.
+    _grantors = Alias(Grantors)
+    __repeat_prepare = _repeat_prepare
 
 
 def _over(number: int) -> Timer:

@@ -1,11 +1,13 @@
 """What both proposers share: ballots, phase 1 for all slots, and the rule that Paxos rests on."""
 
 from collections.abc import Collection, Iterable
+from inspect import isroutine, signature
 from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
 from paxos_des.names import NodeId, index_of
+from paxos_des.node.newer_members import built_in, gives_way
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.messages import Message, Nack, Prepare, Promise
 from paxos_des.paxos.records import Timer
@@ -117,6 +119,7 @@ class Proposer(Protocol):
     def fill(self, gaps: list[Slot]) -> None:
         """Get something chosen in open slots below learned ones."""
 
+    @gives_way
     def propose_noops(self, below: Slot) -> None:
         """Use up the free slots below this one."""
 
@@ -164,3 +167,14 @@ class Proposer(Protocol):
             settings.backoff_min_us * factor,
             settings.backoff_max_us * factor,
         )
+
+
+def use_up_slots(proposer: Proposer, below: Slot) -> None:
+    """Call `propose_noops`. A variant may have an unrelated member of that name, so only a method
+    with the parameter `below` counts as an override.
+    """
+    method = getattr(proposer, "propose_noops", None)
+    if not (isroutine(method) and "below" in signature(method).parameters):
+        method = built_in(proposer, "propose_noops")
+    if method is not None:
+        method(below)

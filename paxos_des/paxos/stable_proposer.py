@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from paxos_des.names import NodeId
+from paxos_des.node.newer_members import gives_way
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Nack, Prepare, Promise
+from paxos_des.paxos.private_names import Alias
 from paxos_des.paxos.proposer import BACKOFFS_DOUBLED, Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
@@ -36,24 +38,24 @@ class StableProposer(Proposer):
     """Keeps a window of slots in flight under one ballot. Other commands wait, oldest first."""
 
     # A lease has made it back off. Meanwhile, other acceptors may still complete this phase.
-    _refused_for_lease: Phase1 | None = None
+    __refused_for_lease: Phase1 | None = None
 
     def __init__(self, leader: "Leader") -> None:
         super().__init__(leader)
         self.phase: Phase1 | Phase2 | Preempted | None = None
         self.waiting: deque[Command | Batch] = deque()
-        self._noops_below: Slot = 0  # free slots below this one get a no-op if no command waits
+        self.__noops_below: Slot = 0  # free slots below this one get a no-op if no command waits
         self.attempts = 0
 
     def start(self) -> None:
-        self._end_lease_wait()
+        self.__end_lease_wait()
         self.phase = self.prepare_all()
         self.attempts += 1
 
     def stop(self) -> None:
         if isinstance(self.phase, Preempted):
             self.leader.cancel_timer(BACKOFF)
-        self._end_lease_wait()
+        self.__end_lease_wait()
         self.phase = None
         self.waiting.clear()
         self.attempts = 0
@@ -70,35 +72,35 @@ class StableProposer(Proposer):
         phase.was_idle = False
         phase.promises[sender] = promise.votes
         if self.leader.configurations.is_phase1_from(phase.from_slot, phase.promises):
-            self._end_lease_wait()
+            self.__end_lease_wait()
             self._begin_phase2(phase)
 
     def on_nack(self, nack: Nack) -> None:
         phase = self.phase
         if not isinstance(phase, (Phase1, Phase2)):
             return
-        if phase is self._refused_for_lease:  # it backs off already
+        if phase is self.__refused_for_lease:  # it backs off already
             if nack.promised > phase.ballot:
-                self.phase, self._refused_for_lease = Preempted(), None
+                self.phase, self.__refused_for_lease = Preempted(), None
             return
         if phase.ballot != nack.ballot:
             return
 
-        if not self._is_due_to_lease(nack):
+        if not self.__is_due_to_lease(nack):
             if isinstance(phase, Phase2):
                 self._take_back(phase)
             self.phase = Preempted()
         elif isinstance(phase, Phase1):
-            self._refused_for_lease = phase
+            self.__refused_for_lease = phase
         else:
             return  # a quorum has promised without this acceptor
         self.back_off(None, attempts=self.attempts)
 
     def on_backoff(self, slot: Slot | None) -> None:
         assert slot is None
-        refused = self._refused_for_lease
+        refused = self.__refused_for_lease
         if refused is not None:
-            self._refused_for_lease = None
+            self.__refused_for_lease = None
         if refused is None or isinstance(self.phase, Preempted):
             assert isinstance(self.phase, Preempted), self.phase
             self.start()
@@ -106,7 +108,7 @@ class StableProposer(Proposer):
             is_current = refused.from_slot == self.leader.learner.first_unlearned
             if refused.promises and is_current and self.attempts > BACKOFFS_DOUBLED:
                 # The lease does not end, and a new ballot loses the promises.
-                self._ask_unpromised(refused)
+                self.__ask_unpromised(refused)
             else:
                 self.start()
 
@@ -125,11 +127,11 @@ class StableProposer(Proposer):
 
     def resend(self) -> None:
         phase, configurations = self.phase, self.leader.configurations
-        if isinstance(phase, Phase1) and phase is not self._refused_for_lease:
-            if phase.was_idle and self._lacks_only_replaced(phase):
+        if isinstance(phase, Phase1) and phase is not self.__refused_for_lease:
+            if phase.was_idle and self.__lacks_only_replaced(phase):
                 self.start()
             elif phase.was_idle:
-                self._ask_unpromised(phase)
+                self.__ask_unpromised(phase)
             phase.was_idle = True
         elif isinstance(phase, Phase2):
             for slot, value in phase.in_flight.items():
@@ -146,9 +148,10 @@ class StableProposer(Proposer):
             self._take_back(self.phase)
             self.start()
 
+    @gives_way
     def propose_noops(self, below: Slot) -> None:
         if isinstance(self.phase, Phase2):
-            self._noops_below = below
+            self.__noops_below = below
             self._use_window()
 
     def in_flight_below(self, below: Slot) -> list[Slot]:
@@ -191,8 +194,8 @@ class StableProposer(Proposer):
         return self.leader.lease is not None and nack.slot is None and nack.promised <= nack.ballot
 
     def _end_lease_wait(self) -> None:
-        if self._refused_for_lease is not None:
-            self._refused_for_lease = None
+        if self.__refused_for_lease is not None:
+            self.__refused_for_lease = None
             self.leader.cancel_timer(BACKOFF)
 
     def _lacks_only_replaced(self, phase: Phase1) -> bool:
@@ -219,7 +222,7 @@ class StableProposer(Proposer):
                 leader.saw_slot(vote.slot)
 
         phase = self.phase = Phase2(phase1.ballot)
-        self._noops_below = 0
+        self.__noops_below = 0
         leader.trace(
             Phase1CompleteEvent, phase1.ballot, tuple(phase1.promises), None, phase1.from_slot
         )
@@ -239,7 +242,7 @@ class StableProposer(Proposer):
             for slot in [one for one in phase.deferred if one < leader.configurations.end]:
                 self._send_accept(phase, slot, phase.deferred.pop(slot))
         while (
-            (self.waiting or leader.next_slot < self._noops_below)
+            (self.waiting or leader.next_slot < self.__noops_below)
             and len(phase.in_flight) < leader.settings.window
             and leader.has_free_slot()
         ):
@@ -262,3 +265,11 @@ class StableProposer(Proposer):
         values = (*phase.in_flight.values(), *phase.deferred.values())
         commands = [value for value in values if isinstance(value, (Command, Batch))]
         self.waiting.extendleft(reversed(commands))
+
+    # A variant may use these names for something else: see `private_names`.
+    _refused_for_lease = Alias(Phase1, type(None))
+    _noops_below = Alias(int)
+    __is_due_to_lease = _is_due_to_lease
+    __end_lease_wait = _end_lease_wait
+    __lacks_only_replaced = _lacks_only_replaced
+    __ask_unpromised = _ask_unpromised
