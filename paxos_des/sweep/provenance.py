@@ -97,15 +97,21 @@ def fails_by_chance(keys: Mapping[str, Any]) -> bool:
 
 def may_stop_clients(keys: Mapping[str, Any]) -> bool:
     """Whether a scenario may crash or pause a client, as far as its keys tell."""
+    stopping = ("crash", "crash-loop", "pause")
     targets = [one.get("node") for one in keys.get("random_failures", ())]
     for fault in keys.get("faults", ()):
-        targets += [fault[kind] for kind in ("crash", "crash-loop", "pause") if kind in fault]
+        targets += [fault[kind] for kind in stopping if kind in fault]
     regions = keys.get("regions", ())
     rules = regions.items() if isinstance(regions, dict) else regions
     names = [f"client-{number}" for number in range(keys.get("clients", 1))]
     names += [region for nodes, region in rules if any(fnmatchcase(it, nodes) for it in names)]
     is_named = any(fnmatchcase(name, str(target)) for name in names for target in targets)
-    return is_named or keys.get("nemesis", "none") != "none"
+    nemesis = keys.get("nemesis", "none")
+    if is_named or nemesis == "none":
+        return is_named
+    kinds = nemesis.get("kinds", "all")
+    enabled = stopping if isinstance(kinds, str) else kinds
+    return any(kind in enabled and kind not in nemesis.get("without", ()) for kind in stopping)
 
 
 def measured_numbers(table: "pd.DataFrame", column: str) -> "pd.Series":
