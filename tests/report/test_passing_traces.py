@@ -58,3 +58,23 @@ def test_show_simulates_a_passing_trace_once(tmp_path):
         assert "the verdict is ok" in in_process("show", str(file))[1]
 
     assert simulated.call_count == 1
+
+
+def test_a_passing_run_shows_the_slot_that_an_unanswered_request_lost():
+    faults = [
+        {"at": "0ms", "filter": ["leader-0", "acceptor-[12]"], "types": ["Accept"]},
+        {"at": "0ms", "cut": ["acceptor-0", "leader-1"]},
+        {"at": "1ms", "request": "client-0", "asks": "leader-0"},
+        {"at": "20ms", "request": "client-1", "asks": "leader-1"},
+    ]
+    scenario = Scenario(
+        acceptors=3, clients=2, requests=0, delay="2ms", phase1="per-slot", heartbeats="off",
+        initial_primaries="all", max_slots=1, horizon="100ms", faults=faults,
+    )  # fmt: skip
+    run = simulate(scenario, schedule=())
+
+    _, lost, won = explanation_of(run, outline_of(run)).tables[0]
+
+    assert (run.verdict, run.stats.unanswered) == ("ok", 1)
+    assert re.match(r"\(1, 0\) +client-0", lost)
+    assert re.match(r"\(1, 1\) +client-1.*chosen", won)
