@@ -3,8 +3,10 @@
 import warnings
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from copy import copy
 from dataclasses import replace
 from functools import cached_property
+from pathlib import Path
 
 from paxos_des.checks.check import Violation, describe_reasons
 from paxos_des.checks.suite import FINAL_CHECKS
@@ -21,13 +23,23 @@ from paxos_des.search.failures.failure import SHRINKING, note_on_checks
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import why_not_reproducible
 from paxos_des.search.failures.shell_commands import file_command
-from paxos_des.search.fuzzing.worker import shrink_within_budget
+from paxos_des.search.fuzzing.worker import EVENTS_MAX, shrink_within_budget
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
 from paxos_des.testing.needed_keys import with_needed_keys
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import Tally, current_tally
+from paxos_des.testing.work_budget import (
+    DRAWING,
+    EXPLAINING,
+    SAVED_OVERRIDES_MAX,
+    SAVING,
+    SAVING_WITHOUT_SEED,
+    SHORT_RUN_EVENTS,
+    SHRINKING_BY_CHECK,
+    WorkBudget,
+)
 
 HISTORY_CHECKS = ("agreement", "no-exceptions")
 """What `assert_histories_agree` reports. Only these end a run that Hypothesis draws."""
@@ -42,7 +54,8 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
     """A run violates a safety check.
 
     The failure is shrunk and saved when the message is read for the first time, but not while
-    Hypothesis tries examples that it does not show.
+    Hypothesis tries examples that it does not show. A pickled copy keeps the message and the
+    violation, but its `run` and `failure` are None.
     """
 
     def __init__(self, run: Run, violation: Violation) -> None:
@@ -60,6 +73,17 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         is_explained = self.details.startswith(self.violation.check)
         return self.details if is_explained else f"{violation}\n\n{self.details}"
 
+    def __reduce__(self) -> tuple[object, ...]:
+        # A run may refer to classes that the receiving process cannot import.
+        state = {
+            "details": self.details,
+            **vars(self),
+            "run": None,
+            "failure": None,
+            "_tally": None,
+        }
+        return type(self).__new__, (type(self), *self.args), state
+
     @cached_property
     def failure(self) -> Failure | None:
         """The failure; None if the schedule alone does not reproduce it, as after changes by
@@ -70,7 +94,10 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
     @cached_property
     def details(self) -> str:
         """The explanation of the failure, and the command that replays it."""
+        budget = _budget_of(self.run)
         failure = self.failure
+        if failure is None and budget.is_limited and self.run.stats.events > SHORT_RUN_EVENTS:
+            return describe_unsaved(self.run)
         if failure is None:
             return f"It happens in {self.run!r}; its schedule alone does not reproduce it.\n"
         try:
@@ -79,6 +106,17 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
             failure.save(file)
         except (OSError, InputError) as error:
             return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
+        events = failure.replay("nothing").stats.events if budget.is_limited else 0
+        if budget.allows(EXPLAINING, events):
+            return self._explained(failure, file, budget)
+        text = (
+            f"{failure.violation}\n\nWith {events:,} events, the run is too long to explain here.\n"
+        )
+        for command in ("replay", "shrink", "show"):
+            text += f"{command:11}{file_command(command, file, failure.scenario.protocol)}\n"
+        return text
+
+    def _explained(self, failure: Failure, file: Path, budget: WorkBudget) -> str:
         run = failure.replay("trace")
         with quiet_nodes():
             told = None if failure.violation.runaway else explanation_for_page(run)
@@ -92,7 +130,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         if SHRINKING in failure.found:
             command = file_command("shrink", str(file), run.scenario.protocol)
             text += f"shrink     {command}  # shrinking was cut short\n"
-        if save_page(failure, file, told):
+        if budget.allows(DRAWING, run.stats.events) and save_page(failure, file, told):
             text += f"diagram    open {file.with_suffix('.html')} in a browser\n"
         request = RunRequest.of(run.scenario, schedule=run.overrides, checks=run.checks)
         with closing(FreshProcess(run.scenario.protocol)) as process:
@@ -164,11 +202,15 @@ def unwatched(run: Run) -> Iterator[None]:
 
 def add_to_tally(run: Run) -> None:
     if is_trial():
-        current_tally().add(
-            run.scenario, run.verdicts, run.reached, has_learned=_has_learned(run),
-            no_contact=run.no_contact, reasons=run.reasons,
-        )  # fmt: skip
-        current_tally().add_selection(run.scenario, run.checks, run.verdicts)
+        count_run(run, current_tally())
+
+
+def count_run(run: Run, tally: Tally) -> None:
+    tally.add(
+        run.scenario, run.verdicts, run.reached, has_learned=_has_learned(run),
+        no_contact=run.no_contact, reasons=run.reasons,
+    )  # fmt: skip
+    tally.add_selection(run.scenario, run.checks, run.verdicts)
 
 
 def _has_learned(run: Run) -> bool:
@@ -201,8 +243,22 @@ def _agreement_run(run: Run) -> Run:
         )  # fmt: skip
 
 
+def describe_unsaved(run: Run) -> str:
+    return (
+        f"With {run.stats.events:,} events, the run is too long to shrink and save here. The "
+        "example's code reproduces it. For a shorter run, reduce liveness_deadline, horizon or "
+        "requests.\n"
+    )
+
+
+def _budget_of(run: Run) -> WorkBudget:
+    budget: WorkBudget = vars(run).get("_budget", WorkBudget())
+    return budget
+
+
 def failure_of_run(run: Run, check: str, tally: Tally) -> Failure | None:
-    """Return the failure of a run; None if its schedule alone does not violate the check.
+    """Return the failure of a run; None if its schedule alone does not violate the check, or if
+    the run is too long for its budget.
 
     It is shrunk if the run is that of a seed, or was drawn. A schedule that was given is kept.
     """
@@ -214,7 +270,11 @@ def failure_of_run(run: Run, check: str, tally: Tally) -> Failure | None:
     if run.seed is None and not is_drawn:
         return find(run.scenario, run.overrides, check, run.checks, is_kept=True)
     with recognising_loops("same moment"):
-        failure = find(run.scenario, run.unverified_schedule(), check, run.checks, is_kept=False)
+        if (budget := _budget_of(run)).is_limited:
+            failure = tally.cached(_failure_within)(budget, run, check)
+        else:
+            schedule = run.unverified_schedule()
+            failure = find(run.scenario, schedule, check, run.checks, is_kept=False)
     if failure is None or not is_drawn:
         return failure
     try:
@@ -226,6 +286,32 @@ def failure_of_run(run: Run, check: str, tally: Tally) -> Failure | None:
 def _with_error(failure: Failure, error: InputError) -> Failure:
     """Return a failure whose message also has an error. To raise that would hide the violation."""
     return replace(failure, found=failure.found | {_ERROR: str(error)})
+
+
+def _failure_within(budget: WorkBudget, run: Run, check: str) -> Failure | None:
+    """Return the failure of a run that makes no progress, shrunk as far as the budget allows."""
+    scenario, events = run.scenario, run.stats.events
+    if not budget.allows(SAVING_WITHOUT_SEED if run.seed is None else SAVING, events):
+        return None
+    if events > SHORT_RUN_EVENTS and run.seed is not None:
+        # With the seed as its `default_seed`, the times of the run need no overrides.
+        scenario = scenario.replace(default_seed=run.seed)
+        run = copy(run)
+        run.scenario = scenario
+    schedule = run.unverified_schedule()
+    if len(schedule) > SAVED_OVERRIDES_MAX:
+        return None
+    found = {"strategy": "a test"} | note_on_checks(run.checks)
+    failure = Failure.of(scenario, schedule, check, found)
+    if failure is None or not budget.allows(SHRINKING_BY_CHECK, events):
+        return failure
+    try:
+        shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=budget.shrinking_s)
+    except InputError as error:
+        return _with_error(failure, error)
+    if shrunk.was_interrupted:
+        raise KeyboardInterrupt
+    return shrunk.failure
 
 
 def _failure(

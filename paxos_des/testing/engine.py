@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from inspect import currentframe
+from itertools import islice
 from time import perf_counter
 from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
@@ -64,20 +65,58 @@ def at_end_of_example(function: Callable[[], object]) -> bool:
 def _is_failure(error: BaseException) -> bool:
     """Return whether an exception fails an example, and does not reject, skip or interrupt it."""
     failed = getattr(sys.modules.get("_pytest.outcomes"), "Failed", ())  # of `pytest.fail`
-    is_rejection = isinstance(error, _internal("errors", "UnsatisfiedAssumption") or ())
-    return isinstance(error, (Exception, SystemExit, GeneratorExit, failed)) and not is_rejection
+    if _is_abort(error) or isinstance(error, _internal("errors", "UnsatisfiedAssumption") or ()):
+        return False
+    return isinstance(error, (Exception, SystemExit, GeneratorExit, failed))
+
+
+def _is_abort(error: BaseException) -> bool:
+    """Return whether the user has quit the debugger, or called `pytest.exit`."""
+    quitting = getattr(sys.modules.get("bdb"), "BdbQuit", ())
+    return isinstance(error, (quitting, getattr(sys.modules.get("_pytest.outcomes"), "Exit", ())))
+
+
+def _watch_for_discard() -> Callable[[], bool]:
+    """Return a function that tells whether the current draw was later discarded, as by `.filter`.
+
+    Hypothesis records nested spans of draws. A draw is discarded with any span that encloses it.
+    """
+    data: Any = getattr(_context(), "data", None)
+    kinds = _internal("internal.conjecture.data", "TrailType")
+    try:
+        trail = data._ConjectureData__span_record.trail
+        discard, keep, choice = kinds.STOP_SPAN_DISCARD, kinds.STOP_SPAN_NO_DISCARD, kinds.CHOICE
+    except AttributeError:
+        return lambda: False
+    start = len(trail)
+
+    def is_discarded() -> bool:
+        later_spans = 0  # that are open
+        for item in islice(trail, start, None):
+            if item > choice:  # the label of a span that starts
+                later_spans += 1
+            elif item in (discard, keep) and later_spans:
+                later_spans -= 1
+            elif item == discard:
+                return True
+        return False
+
+    return is_discarded
 
 
 def after_example(
     on_pass: Callable[[], object], on_failure: Callable[[BaseException], object]
 ) -> bool:
-    """Call a function when the test has passed or failed this example, unless it rejects it. An
-    exception in `on_pass` fails the example. Return False if neither will be called.
+    """Call a function when the test has passed or failed this example, unless the example is
+    rejected or the current draw is discarded. An exception in `on_pass` fails the example. Return
+    False if neither will be called.
     """
-    outer = sys.exception()
+    outer, is_discarded = sys.exception(), _watch_for_discard()
 
     def call() -> None:
         __tracebackhide__ = True
+        if is_discarded():
+            return
         error = sys.exception()
         if error is outer:
             try:
@@ -114,6 +153,8 @@ class FailingExample:
         except self._ends:
             return None
         except self._failures as error:
+            if _is_abort(error):
+                raise
             if self._origin_of(error) == self._origin:
                 return sys.exception()
         return None

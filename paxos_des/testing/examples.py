@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.attempt import Attempt
-from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.cluster.check_selection import deadline_checks, is_final_check
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.scheduled_run import limit_requests
@@ -57,6 +57,9 @@ def example_of(scenario: Scenario, seed: int, checks: tuple[str, ...] = CHECKS) 
             found = _first_failure(scenario, HISTORY_CHECKS, seed, events)[0] or found
         # A scheduler does without the pump. Unless an override says so, a pump delays nothing.
         variant = found.scenario.replace(pump=scenario.pump).with_given_keys(scenario.given_keys)
+        assert found.violation is not None, found.verdict
+        if found.seeded is not None and found.violation.check in deadline_checks(scenario):
+            return Example(variant, *found.seeded)  # a schedule needs an override per message
         return Example(variant, None, schedule_to_save(found))
 
 

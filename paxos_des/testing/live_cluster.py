@@ -23,6 +23,7 @@ from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
 from paxos_des.support.first_release import old_attributes
+from paxos_des.testing.engine import untimed
 from paxos_des.testing.property_hooks import property_hooks_of
 
 
@@ -34,6 +35,7 @@ class LiveCluster:
     answers. `checks` names the checks, as in `simulate`.
     """
 
+    @untimed()
     def __init__(
         self,
         scenario: Scenario | str | Path,
@@ -92,6 +94,7 @@ class LiveCluster:
         found = (check.violation for check in self._suite.checks)
         return tuple(one for one in found if one is not None)
 
+    @untimed()
     def judge(self) -> tuple[Violation, ...]:
         """Return the violations as if the run ended now, also those of `linearizability`, the
         invariants and `eventually`. For `liveness` and `Check.finish`, use `to_run`.
@@ -102,6 +105,7 @@ class LiveCluster:
                 return tuple(one for one in self.to_run().violations if one.check == NoErrors.name)
         return self._suite.violations
 
+    @untimed()
     def to_run(self) -> Run:
         """Repeat everything in an ordinary run, with the same events. It ends after the current
         microsecond; with a nemesis, a `liveness_deadline` or a protocol of one's own, at the
@@ -134,6 +138,7 @@ class LiveCluster:
             )
         self._run_until(self.now_us + time_us)
 
+    @untimed()
     def inject(self, **fault: object) -> None:
         """Apply a fault now. It is written as in a scenario, without `at`: `pause="leader-0"`."""
         found = parse_fault(dict(at=unparse_duration(self.now_us), **fault), "inject")
@@ -167,6 +172,7 @@ class LiveCluster:
         """End all faults of the link from `source` to `target`."""
         self.inject(heal=[source, target])
 
+    @untimed()
     def _run_until(self, time_us: int) -> None:
         """Simulate up to the place in the queue where an ordinary run injects faults."""
         if self._is_busy:

@@ -21,6 +21,7 @@ from paxos_des.search.shrinking.ddmin import ddmin
 from paxos_des.search.shrinking.oracle import BudgetExhaustedError, FailingSchedule, Oracle
 from paxos_des.search.shrinking.pass_order import FEW
 from paxos_des.search.shrinking.scenario_passes import Schedule
+from paxos_des.testing.work_budget import WorkBudget
 
 SECONDS_MAX = 30.0
 
@@ -28,25 +29,27 @@ FailingRun = Callable[[Scenario, Schedule], Run | None]
 """Returns the run of a schedule if it fails the test."""
 
 
-def needed_overrides(run: Run, failing_run: FailingRun) -> tuple[Scenario, Schedule]:
+def needed_overrides(
+    run: Run, failing_run: FailingRun, budget: WorkBudget
+) -> tuple[Scenario, Schedule]:
     """Return the smallest schedule that was found to fail the test, or else that of the run."""
     if run.scenario.default_seed is not None:
-        return _reduced(run, failing_run)
+        return _reduced(run, failing_run, budget)
     # The test may ask for progress, which ends if all timers fire together: see `fairness`.
     seeded = simulate(run.scenario.replace(default_seed=run.seed or 0), schedule=run.decisions)
-    small = _reduced(seeded, failing_run)
+    small = _reduced(seeded, failing_run, budget)
     if len(small[1]) <= FEW or not _is_unsafe(run):
         return small
     # A violation of safety often needs fewer overrides with median delays.
-    return min(small, _reduced(run, failing_run), key=lambda one: len(one[1]))
+    return min(small, _reduced(run, failing_run, budget), key=lambda one: len(one[1]))
 
 
 def _is_unsafe(run: Run) -> bool:
     return not all(is_stall(run.scenario, one) for one in run._violations)
 
 
-def _reduced(start: Run, failing_run: FailingRun) -> tuple[Scenario, Schedule]:
-    oracle, before = _TestOracle(start, failing_run), None
+def _reduced(start: Run, failing_run: FailingRun, budget: WorkBudget) -> tuple[Scenario, Schedule]:
+    oracle, before = _TestOracle(start, failing_run, budget), None
     passes = partial(remove_kinds, oracle), Aligner(oracle).shrink, partial(ddmin, oracle)
     with suppress(BudgetExhaustedError):
         while oracle.best.size != before:
@@ -59,13 +62,13 @@ def _reduced(start: Run, failing_run: FailingRun) -> tuple[Scenario, Schedule]:
 class _TestOracle(Oracle):
     """The base class says which runs are possible, and the test says which of them fail."""
 
-    def __init__(self, run: Run, failing_run: FailingRun) -> None:
+    def __init__(self, run: Run, failing_run: FailingRun, budget: WorkBudget) -> None:
         self._found, self._failing_run = run, failing_run
         placeholder = Failure(
             scenario=run.scenario, schedule=run.schedule, time_us=run.stats.simulated_us,
             check=NoErrors.name, message="", digest="",
         )  # fmt: skip
-        super().__init__(placeholder, seconds_max=SECONDS_MAX)
+        super().__init__(placeholder, seconds_max=min(SECONDS_MAX, budget.shrinking_s))
 
     def sample(self, scenario: Scenario, *given: Any, **named: Any) -> FailingSchedule | None:  # noqa: ANN401 - as in `Oracle`
         scenario = self._found.scenario  # whatever a pass asks for

@@ -1,4 +1,4 @@
-"""The pytest plugin: `pytest --paxos-failures FOLDER` says where `assert_safe` saves failures.
+"""The pytest plugin: `pytest --paxos-failures=FOLDER` says where `assert_safe` saves failures.
 
 pytest loads it in every project of the same environment. So it imports only the standard library,
 and changes no file and no environment variable.

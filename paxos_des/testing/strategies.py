@@ -7,7 +7,7 @@ from pathlib import Path
 from time import process_time
 from typing import Any, NamedTuple
 
-from hypothesis import assume, note
+from hypothesis import assume
 from hypothesis import strategies as st
 
 from paxos_des.checks.check import Violation, describe_reasons
@@ -30,6 +30,7 @@ from paxos_des.errors import (
 from paxos_des.scenario.scenario import Scenario, as_scenario, with_keywords
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import note_on_checks
+from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.shell_commands import file_command
 from paxos_des.search.shrinking.pass_order import READABLE
 from paxos_des.sim.choices import Choice
@@ -39,7 +40,8 @@ from paxos_des.testing.assertions import (
     REPORTED,
     SHRINKING_ENDED,
     SafetyViolation,
-    add_to_tally,
+    count_run,
+    describe_unsaved,
     failure_of_run,
     refuse_gap,
     unwatched,
@@ -60,12 +62,15 @@ from paxos_des.testing.examples import Example, example_of
 from paxos_des.testing.needed_overrides import needed_overrides
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import Tally, current_tally
+from paxos_des.testing.work_budget import SAVING, SHRINKING_BY_TEST, WorkBudget
 
 SHRINK_SECONDS = 10.0
 """For how long Hypothesis may try simpler scenarios."""
 # `integers` repeats small numbers, and shorter bytes are often constants of Hypothesis.
 _SEED = st.binary(min_size=7, max_size=7).map(lambda drawn: int.from_bytes(drawn[-4:]))
 _SIMPLEST_SEEDS = 256
+_PRINTED_OVERRIDES_MAX = 50
+"""If shrinking leaves more, the example is shown with its seed."""
 
 _VIOLATIONS = frozenset(("violations", "first_violation", REPORTED))
 _VERDICTS = _VIOLATIONS | {"verdict", "ok"}
@@ -120,7 +125,7 @@ def _watched_run(
     tally = current_tally()
     tally.shrinkers.clear()
     count_choices = choice_counter()
-    choices_before = count_choices()
+    choices_before, began_s = count_choices(), process_time()
     try:
         with untimed():
             _, scenario, seed = draw(parts)
@@ -128,30 +133,37 @@ def _watched_run(
             draws = _Draws(scenario, seed, current_checks(scenario, checks))
             tally.watch_methods(scenario)
             run = _run_of(draws, tally)
-            add_to_tally(run)
         skip_own_constants()  # a run may have imported further modules
-        tally.idle.watches.append(run._watch)
         refuse_gap(run)
     except NotSimulatedError:
         tally.is_settled = True  # there is nothing to shrink
         raise
-    for violation in run._violations:
-        if violation.check == "no-exceptions" and run._failure is None:
-            note(f"The run ended with an exception in {violation.message}")
-    if run._shrinking_error is not None:
-        note(f"{SHRINKING_ENDED}: {run._shrinking_error}")
     run._used.clear()
-    choices_after = count_choices()
+    choices_after, is_shown = count_choices(), not is_trial()
 
-    def on_failed_trial(error: BaseException) -> None:
+    def on_failure(error: BaseException) -> None:
+        _start_budget(run, error, tally, began_s)
+        if is_shown:
+            _explain(run, error)
+            return
         _on_failure(run, draws, tally, error)
         if tally.is_settled and choices_before == 0 and count_choices() == choices_after:
             skip_shrinking()  # the test draws nothing else, so every attempt would be rejected
 
-    on_failure = on_failed_trial if is_trial() else partial(_explain, run)
     if not after_example(partial(_on_pass, run, tally), on_failure):
         _on_pass(run, Tally())  # nothing tells what the test reads, so an exception fails it now
     return run
+
+
+def _start_budget(run: "DrawnRun", error: BaseException, tally: Tally, began_s: float) -> None:
+    """Limit the further work on a failing run, unless it fails because of a safety violation."""
+    violation = _violation_behind(run, error)
+    with unwatched(run):
+        if violation is None or is_stall(run.scenario, violation):
+            events = max(1, run.stats.events)
+            tally.budget_began_s = tally.budget_began_s or began_s
+            run._budget = WorkBudget(tally.budget_began_s, run._cpu_s / events)
+            tally.is_settled |= not run._budget.allows(SHRINKING_BY_TEST, events)
 
 
 def _on_failure(run: "DrawnRun", draws: _Draws, tally: Tally, error: BaseException) -> None:
@@ -179,10 +191,12 @@ def _shrink(
         return example.error() is not None
 
     small, violation = None, _violation_behind(run, error)
+    is_runaway = any(one.runaway for one in run._violations)
     try:
         if violation is not None:
             small = _shrunk_by_check(run, violation.check, fails, tally)
-        if small is None and not any(one.runaway for one in run._violations):
+        has_room = run._budget.allows(SHRINKING_BY_TEST, run.stats.events)
+        if small is None and has_room and not is_runaway:
             small = _shrunk_by_test(run, error, fails)
     except InputError as cause:  # it is shown beside the failure of the test, and does not hide it
         run._shrinking_error = str(cause)
@@ -206,6 +220,9 @@ def _shrunk_by_check(
     failure = failure_of_run(run, check, tally)
     if failure is None:
         return None
+    if run._budget.is_limited and len(failure.schedule) > _PRINTED_OVERRIDES_MAX and run.seed:
+        run._failure = failure
+        return run
     rest = None, failure.schedule, "digest", (check,), None
     with watching_calls("all"):
         small = DrawnRun(failure.scenario, *rest)
@@ -230,7 +247,7 @@ def _shrunk_by_test(
         other = _simulate(scenario, None, schedule, run.checks)
         return other if fails(other) else None
 
-    scenario, schedule = needed_overrides(run, failing_run)
+    scenario, schedule = needed_overrides(run, failing_run, run._budget)
     if run.seed is not None and len(schedule) > READABLE:
         return None
     small = failing_run(scenario, schedule)
@@ -242,6 +259,11 @@ def _shrunk_by_test(
 
 def _explain(run: "DrawnRun", error: BaseException) -> None:
     """Save the run of a test's own error: as a failure with its details, or else as a trace."""
+    for one in run._violations:
+        if one.check == "no-exceptions" and run._failure is None:
+            error.add_note(f"The run ended with an exception in {one.message}")
+    if run._shrinking_error is not None:
+        error.add_note(f"{SHRINKING_ENDED}: {run._shrinking_error}")
     if isinstance(error, SafetyViolation):
         return
     if violation := _violation_behind(run, error):
@@ -249,6 +271,9 @@ def _explain(run: "DrawnRun", error: BaseException) -> None:
         return
     undecided = describe_reasons(run.reasons)
     error.add_note(f"In this run, no check is violated{undecided and f'; unknown: {undecided}'}.")
+    if not run._budget.allows(SAVING, run.stats.events):
+        error.add_note(describe_unsaved(run))
+        return
     try:
         file = failure_folder() / f"run-{run.digest!s:.10}.jsonl"
         run.trace.save(file)
@@ -259,8 +284,11 @@ def _explain(run: "DrawnRun", error: BaseException) -> None:
 
 
 def _on_pass(run: "DrawnRun", tally: Tally) -> None:
-    """Report the violations that a test has not looked at."""
+    """Count a run as tested, and report the violations that the test has not looked at."""
     __tracebackhide__ = True
+    with unwatched(run):
+        count_run(run, tally)
+    tally.idle.watches.append(run._watch)
     tally.compares_histories |= bool(run._used & _HISTORIES)
     if "leader_histories" in run._used and "logs" not in run._used:
         tally.misses_logs |= bool(vars(run).get("logs"))
@@ -315,10 +343,12 @@ class DrawnRun(Run):
         self._used: set[str] = set()
         self._failure: Failure | None = None  # if the run is the result of shrinking
         self._shrinking_error: str | None = None
+        self._budget, began_s = WorkBudget(), process_time()
         with untimed():
             self._watch = SettingsWatch(given[0])
             with self._watch.watching():
                 super().__init__(*given)
+        self._cpu_s = process_time() - began_s
 
     def __getattribute__(self, name: str) -> Any:  # noqa: ANN401 - of the attribute's type
         if not name.startswith("_"):

@@ -70,6 +70,8 @@ class Tally:
     messages: dict[str, str] = field(default_factory=dict)
     failed_at_s: float | None = None
     """The CPU time when the first example failed."""
+    budget_began_s: float | None = None
+    """The CPU time when the search for the first example with a `WorkBudget` began."""
     tried: set[int] = field(default_factory=set)
     """The hashes of the draws so far."""
     is_settled: bool = False

@@ -4,7 +4,7 @@ Such a run repeats an earlier one up to the mark, and continues with other rando
 scenario could have produced it by chance.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from paxos_des.cluster.attempt import Attempt
@@ -69,4 +69,6 @@ class Branching:
                     visits = 0 if known is None else known.visits
                     self.routes[name] = Route(scenario, seed, branches, time_us, visits)
                 self.routes[name].visits += 1
+        if attempt.violation is not None and not branches:
+            return replace(attempt, seeded=(seed, ()))
         return attempt

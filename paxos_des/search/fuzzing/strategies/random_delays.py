@@ -69,6 +69,7 @@ class RandomDelays(Strategy):
             run.reasons,
             situations.pop().at_end(is_progress_judged=is_progress_judged),
             cluster.network.sent_by_type,
+            seeded=(seed, self.overrides) if steer is id else None,
         )
 
 

@@ -118,7 +118,8 @@ class StepFaults:
             return attempt
         # A calm variant has no duplicates by chance. Its failure needs a scenario that has some.
         # The schedule is replayed without a seed, so their rate does not change the run.
-        return replace(attempt, scenario=short.scenario.replace(duplicate=self._scenario.duplicate))
+        scenario = short.scenario.replace(duplicate=self._scenario.duplicate)
+        return replace(attempt, scenario=scenario, seeded=None)
 
     def try_short(self, seed: int) -> ShortRun:
         random = Random(seed, "step-faults")
