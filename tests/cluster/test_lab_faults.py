@@ -120,7 +120,8 @@ class Greeting(Node):
 
 @pytest.mark.parametrize("fault", [FIRST, fault_table("0s", cut=["node-0", "*"])])
 def test_explore_keeps_a_cut_that_lasts_from_the_start(fault):
-    assert explore(Scenario(protocol=Greeting, faults=[fault])).verdict == "ok"
+    with pytest.warns(UserWarning, match="start-up"):
+        assert explore(Scenario(protocol=Greeting, faults=[fault])).verdict == "ok"
 
 
 @pytest.mark.parametrize(
