@@ -104,13 +104,17 @@ def _overrides(run: Run, numbers: Sequence[int]) -> Iterator[str]:
 
 
 def summary_of_file(
-    failure: Failure, file: str | Path, run: Run | None = None, told: Explanation | None = None
+    failure: Failure,
+    file: str | Path,
+    run: Run | None = None,
+    told: Explanation | None = None,
+    notes: str = "",
 ) -> str:
     """Return the summary of a saved failure's replay, with the command that opens a step."""
     with quiet_nodes():
         told = told or explanation_of(run or failure.replay("trace"))
     is_local = "<locals>" in failure.scenario.protocol  # no command can import such a class
-    return told.with_next_step(None if is_local else opener(failure, file))
+    return told.with_next_step(None if is_local else opener(failure, file), notes)
 
 
 def replay_rows(failure: Failure, file: str) -> Iterator[str]:

@@ -120,18 +120,19 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         run = failure.replay("trace")
         with quiet_nodes():
             told = None if failure.violation.runaway else explanation_for_page(run)
-        text = summary_of_file(failure, file, run, told)
+        notes = ""
         is_same = self.run.seed is None and len(failure.schedule) == len(self.run.overrides)
         if not (is_same and failure.message == self.violation.message):
-            text += "Shrinking has made the run smaller.\n"
+            notes += "Shrinking has made the run smaller.\n"
         if _ERROR in failure.found:
-            text += f"{SHRINKING_ENDED}: {failure.found[_ERROR]}\n"
-        text += f"\nreplay     {file_command('replay', str(file), run.scenario.protocol)}\n"
+            notes += f"{SHRINKING_ENDED}: {failure.found[_ERROR]}\n"
+        text = summary_of_file(failure, file, run, told, notes)
+        text += f"replay     {file_command('replay', str(file), run.scenario.protocol)}\n"
         if SHRINKING in failure.found:
             command = file_command("shrink", str(file), run.scenario.protocol)
             text += f"shrink     {command}  # shrinking was cut short\n"
         if budget.allows(DRAWING, run.stats.events) and save_page(failure, file, told):
-            text += f"diagram    open {file.with_suffix('.html')} in a browser\n"
+            text += f"report     open {file.with_suffix('.html')} in a browser\n"
         request = RunRequest.of(run.scenario, schedule=run.overrides, checks=run.checks)
         with closing(FreshProcess(run.scenario.protocol)) as process:
             difference = why_not_reproducible(request, process)

@@ -60,8 +60,8 @@ def test_a_failure_says_its_explanation_and_the_command(folder: Path) -> None:
 
     assert text.startswith("agreement is violated at ")
     (saved,) = folder.glob("*.json")
-    summary, _, step = Failure.load(saved).explain().rpartition("explain(step=")
-    assert f"{summary}paxos-des show {saved} --step {step.partition(')')[0]}\n" in text
+    assert Failure.load(saved).explain().rpartition("\ninspect ")[0] in text
+    assert f"\n\ninspect    paxos-des show {saved} --step N\nreplay " in text
     assert f"paxos-des replay {saved}" in text
     assert f"open {saved.with_suffix('.html')} in a browser" in text
     assert saved.with_suffix(".html").is_file()
