@@ -60,7 +60,7 @@ def test_a_failure_that_no_longer_fails_ends_with_0(file: Path) -> None:
 
     assert code == 0
     assert "agreement is no longer violated, even in similar runs and " in printed
-    assert "and no other check is violated" in printed
+    assert "; no other check is violated" in printed
 
 
 def test_decisions_that_were_never_asked_for_are_reported(file: Path) -> None:
