@@ -37,7 +37,7 @@ nav:
       - Test a library: libraries.md
       - The built-in Paxos and its bugs: built-in-paxos.md
       - Modify Paxos: variants.md
-      - SimPy processes: simpy.md
+      - Write a protocol in SimPy: simpy.md
       - Fuzzing: fuzzing.md
       - Model checking: explore.md
       - Property-based testing with Hypothesis: hypothesis.md
@@ -64,7 +64,7 @@ nav:
       - Hosted libraries: reference/libraries.md
       - Multi-Paxos: reference/paxos.md
       - Paxos extension points: reference/roles.md
-      - The cluster in SimPy: reference/simpy.md
+      - SimPy environments: reference/simpy.md
       - Fuzzing reference: reference/fuzzing.md
       - Model checking reference: reference/explore.md
       - Hypothesis reference: reference/hypothesis.md

@@ -99,11 +99,10 @@ def test_snippets_import_only_from_the_front_doors() -> None:
     assert set(modules) == {"", ".search", ".testing", ".sweep", ".paxos", ".checks"}
 
 
-def test_the_page_about_simpy_shows_the_real_heartbeat_loop() -> None:
-    source = (ROOT / "paxos_des/paxos/heartbeats.py").read_text(encoding="utf-8")
-    lines = iter(source.splitlines())
+def test_the_simpy_guide_shows_the_real_example() -> None:
+    source = (ROOT / "experiments/simpy_paxos.py").read_text(encoding="utf-8")
 
-    assert all(f"    {line}" in lines for line in blocks("py", DOCS["simpy.md"])[0].splitlines())
+    assert source.endswith(blocks("python", DOCS["simpy.md"])[0])
 
 
 def test_the_list_of_scenarios_has_the_three_nodes_that_the_guide_promises() -> None:

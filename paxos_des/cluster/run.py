@@ -559,7 +559,8 @@ class Run:
         readable = program_hooks().wording(cluster) if record == "trace" else None
         if self.extend is not None:
             faults.observe(trace)
-            self.extend(cluster)
+            with cluster.env.extending():
+                self.extend(cluster)
         if observe is not None:
             observe(cluster, suite.votes)
         with simulation:

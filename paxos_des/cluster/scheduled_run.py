@@ -185,7 +185,8 @@ def run_scheduled(
     signature.observe(simulation.cluster)
     situations = Situations(simulation.cluster)
     if extend is not None:
-        extend(simulation.cluster)
+        with simulation.cluster.env.extending():
+            extend(simulation.cluster)
     with simulation:
         simulation.run()
     suite = simulation.suite

@@ -9,11 +9,14 @@ from functools import cached_property
 from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
 
+from simpy import Environment
+
 from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
-from paxos_des.node.host import DrawingHost, FullHost, Host
+from paxos_des.node.host import CREATING_HOST, DrawingHost, FullHost, Host
 from paxos_des.node.newer_members import default_of, gives_way, inherit_from_mixins
 from paxos_des.node.params import has_params, params_of_new_node
 from paxos_des.node.storage import KEPT_WRITES, Change, Storage, StoredLog, StoredMap, Write
+from paxos_des.node.wait_events import Receive, Sleep
 
 __all__ = [
     "Change",
@@ -22,6 +25,7 @@ __all__ = [
     "Node",
     "Receive",
     "Request",
+    "Sleep",
     "Storage",
     "StoredLog",
     "StoredMap",
@@ -35,26 +39,6 @@ class Request(NamedTuple):
     client: str  # the client's name
     number: int  # the number of the request at this client
     operation: Any  # what the client asks for: see `Node.operations`
-
-
-class Receive(NamedTuple):
-    """What a process waits for: see `Node.receive`."""
-
-    types: tuple[type, ...]
-    timeout: float | None
-
-    def __await__(self) -> Generator["Receive", Any, Any]:
-        return (yield self)
-
-
-class Sleep(NamedTuple):
-    """What a process waits for: see `Node.sleep`."""
-
-    after: float
-    up_to: float | None
-
-    def __await__(self) -> Generator["Sleep", Any, None]:
-        yield self
 
 
 class TimerLoop(NamedTuple):
@@ -88,6 +72,15 @@ def run_loop_once(node: "Node", timer: object) -> None:
             next(steps)
 
 
+def _open_env(node: "Node") -> Environment:
+    host = getattr(node, "host", None) or CREATING_HOST.get() or node.host
+    env = vars(node)["env"] = cast("FullHost", host).open_env()
+    return cast("Environment", env)
+
+
+_new_tuple = tuple.__new__  # faster than calling a named tuple's class
+
+
 class Node:
     """One role of a protocol, on a machine of its own.
 
@@ -119,6 +112,8 @@ class Node:
         shrinking and `scenarios` use them.
     params
         Settings with their defaults, which the key `params` changes.
+    env
+        The node's own [`simpy.Environment`](simpy.md), whose time is `now`. A crash discards it.
     host
         The simulator's side of the node.
     storage
@@ -141,6 +136,7 @@ class Node:
     timer_loops: Sequence[TimerLoop] = ()
     must_reach: ClassVar[Sequence[str]] = default_of(())
     wall_clock = cast("float", gives_way(property(lambda node: node.host.wall_us() / 1_000_000)))
+    env = cast("Environment", gives_way(property(_open_env)))
     on_nothing: Any = None
     """A method without parameters that is called when an adversarial pump has no message."""
 
@@ -214,9 +210,11 @@ class Node:
     def receive(self, *types: type, timeout: float | None = None) -> Receive:
         """Wait in `run` or a process for a message or request, perhaps only of some classes:
         `sender, message = yield self.receive()`, or `await`. After `timeout` seconds, both are
-        None.
+        None. It combines with the events of `env`.
         """
-        return Receive(types, timeout)
+        receive: Receive = _new_tuple(Receive, (types, timeout))
+        receive.node = self
+        return receive
 
     def start_process(self, steps: object, name: str | None = None) -> str:
         """Start a generator or a coroutine as a process of this node, and return its name. It runs
@@ -230,7 +228,12 @@ class Node:
 
     def sleep(self, after: float, up_to: float | None = None) -> Sleep:
         """Return what a process yields or awaits to wait for a time: see `set_timer`."""
-        return Sleep(after, up_to)
+        sleep: Sleep = _new_tuple(Sleep, (after, up_to))
+        sleep.node = self
+        env = getattr(getattr(self, "host", None), "node_env", None)
+        if env is not None:
+            env.on_sleep(sleep)
+        return sleep
 
     def set_timer(self, name: Any, after: float, up_to: float | None = None) -> None:  # noqa: ANN401
         """Start a timer that fires once, after a time in seconds; with `up_to`, after one that is

@@ -1,5 +1,6 @@
 """What carries out the calls of a node."""
 
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Protocol
 
 from paxos_des.node.storage import Write
@@ -55,6 +56,12 @@ class FullHost(Host, Protocol):
 
     def chance(self, name: str, probability: float) -> bool: ...
 
+    def open_env(self) -> object: ...
+
     def start_process(self, steps: object, name: str | None) -> str: ...
 
     def interrupt_process(self, name: str, cause: object) -> None: ...
+
+
+CREATING_HOST: ContextVar[object] = ContextVar("creating_host", default=None)
+"""The future host of the node being created, so that a role's `__init__` can use `Node.env`."""

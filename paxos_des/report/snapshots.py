@@ -8,7 +8,7 @@ Making and comparing them calls no method that a user has written, except the ha
 import re
 import sys
 from collections import OrderedDict, deque
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from decimal import Decimal
@@ -27,23 +27,27 @@ from types import (
 )
 from typing import Any
 
+from simpy import Environment, Event
+from simpy.events import ConditionValue
+
 from paxos_des.errors import raise_if_from_outside
-from paxos_des.node import Node, Receive, Sleep
+from paxos_des.node import Node
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.storage import Storage
 from paxos_des.node.values import fields_of
 from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.program_hooks import program_hooks
+from paxos_des.report.simpy_state import SIMPY_TYPES, visible_fields
 from paxos_des.scenario.user_code import is_installed
 from paxos_des.sim.machine import Machine
+from paxos_des.sim.node_env.tracebacks import frames_of
 
 DEPTH_MAX = 8
 _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params", "random"))
 _MANGLED = re.compile(r"^_[A-Z]\w*?(?=__)")
 _OF_HANDLES = ("asyncio", "io", "logging", "selectors", "socket")
 """Modules whose objects have a long `repr` that changes often, and hold no state of a protocol."""
-_AWAITS = (Receive.__await__.__code__, Sleep.__await__.__code__)
 
 ValuePath = tuple[Any, ...]
 """Where a value is in a node: the name of an attribute, and then names of fields and keys."""
@@ -87,6 +91,8 @@ def node_attributes(node: Node) -> dict[str, Any]:
     attributes and its files.
     """
     known = readable({name: one for name, one in vars(node).items() if name not in _OF_ANY_NODE})
+    if issubclass(type(known.get("env")), Environment):
+        del known["env"]
     if shown := program_hooks().files_and_threads(node):
         public = {name: one for name, one in known.items() if not name.startswith("_")}
         return public | {name: Description(text) for name, text in shown[0].items()}
@@ -113,21 +119,16 @@ def readable(attributes: dict[str, Any]) -> dict[str, Any]:
     return {readable_name(name, attributes): one for name, one in attributes.items()}
 
 
-def frames_of(steps: Any) -> Iterator[FrameType]:
-    """Yield the frame of a generator or coroutine, and of those that it waits for."""
-    while frame := getattr(steps, "gi_frame", None) or getattr(steps, "cr_frame", None):
-        if frame.f_code not in _AWAITS:
-            yield frame
-        steps = getattr(steps, "gi_yieldfrom", None) or getattr(steps, "cr_await", None)
-
-
 def process_frames(node: Node) -> dict[FrameType, str]:
     """Return the frames of a node's waiting processes, each with a name that no other one has."""
     names: dict[FrameType, str] = {}
     if not (isinstance(node.host, Runtime) and isinstance(node.host.platform, Machine)):
         return names
     inbox, started = node.host.inbox, node.host.platform.processes.steps
-    for process, steps in (("run", inbox and inbox.run), *started.items()):
+    processes = [("run", inbox and inbox.run), *started.items()]
+    if env := node.host.platform.processes.node_env:
+        processes += [(info.name, info.steps) for info in env.processes.alive.values()]
+    for process, steps in processes:
         name = ""
         for frame in frames_of(steps):
             name = names[frame] = f"{name}.{frame.f_code.co_name}" if name else process
@@ -139,6 +140,8 @@ def process_variables(node: Node, frames: Mapping[FrameType, str]) -> dict[str, 
     variables = {}
     for frame, owner in frames.items():
         for name, value in frame.f_locals.items():
+            if issubclass(type(value), (Environment, Event, ConditionValue)):
+                continue
             # pytest adds variables such as `@py_assert1`.
             if name.isidentifier() and name != "self" and not (value is node or callable(value)):
                 variables[variable_name(owner, name)] = value
@@ -270,6 +273,8 @@ class Copier:
 
     def _copy_parts(self, value: Any, earlier: Any, path: ValuePath) -> Any:
         kind: Any = type(value)
+        if issubclass(kind, SIMPY_TYPES):
+            return self._copy_fields(kind.__name__, visible_fields(value), earlier, path)
         names, is_frozen = fields_of(kind)
         if kind is Storage and (path or self._outer[1:]):  # its items have names of their own
             return Description("<storage>")

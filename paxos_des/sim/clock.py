@@ -124,6 +124,9 @@ class Timers:
         for timer in tuple(self._running):
             self.cancel(timer)
 
+    def is_held(self, timer: Any) -> bool:  # noqa: ANN401, ARG002 - see `ScriptedTimers`
+        return False
+
     def _firing(self, call: tuple[Any, int]) -> Subject | None:
         timer, order = call
         return (self.node, "", timer) if self._running.get(timer) == order else None

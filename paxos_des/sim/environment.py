@@ -11,7 +11,8 @@ It keeps SimPy's order (time, then priority, then who was scheduled first), and 
   waits for: see `NodeProcess`.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from heapq import heappop, heappush
 from itertools import count
@@ -50,6 +51,7 @@ class DeterministicEnvironment(simpy.Environment):
     has_scheduler = False
     """Whether a scheduler chooses the next event: see `sim.scheduler`."""
 
+    _is_being_extended = False
     _now: int
     _queue: list[Call]  # type: ignore[assignment] # SimPy's items are (…, event)
 
@@ -117,6 +119,23 @@ class DeterministicEnvironment(simpy.Environment):
         order = self.next_order() + int((priority - NORMAL) * _PRIORITY)
         self.call_in_order(self._now + delay, order, _run_callbacks, event)
 
+    @contextmanager
+    def extending(self) -> Iterator[None]:
+        """Reject `run` while `extend` is called: time would pass before the nodes have started."""
+        self._is_being_extended = True
+        try:
+            yield
+        finally:
+            self._is_being_extended = False
+
+    def _require_runnable(self) -> None:
+        if self._is_being_extended:
+            message = "run() was called in extend: remove the call, as the run starts afterwards"
+            refuse(RuntimeError(message))
+        if self._is_running:
+            message = "run() was called inside a run: yield an event instead"
+            refuse(RuntimeError(message))
+
     def stop(self) -> None:
         """Make `run` return None after the current call. Outside `run`, do nothing."""
         self.has_stopped |= self._is_running
@@ -152,16 +171,14 @@ class DeterministicEnvironment(simpy.Environment):
         self.call_in_order(at_us, order, self._end_run, self._runs + 1)
         self.run()
 
-    def run(self, until: int | Event | None = None) -> Any:  # type: ignore[override] # noqa: ANN401, C901 - the value of any event; a call for each event would cost time
+    def run(self, until: int | Event | None = None) -> Any:  # type: ignore[override] # noqa: ANN401 - the value of any event; a call for each event would cost time
         """Make all calls in order: every one, those before a horizon, or until an event.
 
         Calls at the horizon, in microseconds, are not made; `now` is the horizon afterwards. The
         value of an event is returned. If no call is left and the event has not happened, this is a
         RuntimeError.
         """
-        if self._is_running:
-            message = "run() was called inside a run: yield an event instead"
-            refuse(RuntimeError(message))
+        self._require_runnable()
         self._runs += 1
         if isinstance(until, Event):
             if until.callbacks is None:

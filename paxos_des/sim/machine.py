@@ -28,6 +28,7 @@ from paxos_des.sim.environment import MAX_TIME_US
 from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.sim.events import SendEvent
 from paxos_des.sim.network import Network
+from paxos_des.sim.node_env.node_environment import NodeEnvironment
 from paxos_des.sim.ordered_network import ConnectionReset, Leftovers, OrderedNetwork
 from paxos_des.sim.processes import Processes
 from paxos_des.sim.processor import Processor
@@ -228,6 +229,9 @@ class Machine:
 
     def wake(self, timer: Any) -> None:  # noqa: ANN401
         self.processes.wake(timer)
+
+    def create_env(self, runtime: Runtime) -> NodeEnvironment:
+        return NodeEnvironment(self, runtime)
 
     def start_process(self, steps: object, name: str | None) -> str:
         return self.processes.start(steps, name)

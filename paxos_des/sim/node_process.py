@@ -9,6 +9,11 @@ from simpy.events import PENDING
 Steps = Generator[Event, Any, Any]
 
 
+def is_running(steps: object) -> bool:
+    """Return whether a generator or coroutine is executing, rather than suspended or finished."""
+    return getattr(steps, "gi_running", False) or getattr(steps, "cr_running", False)
+
+
 class NodeProcess(Process):
     """A process whose events are processed as soon as they are triggered.
 
@@ -51,9 +56,13 @@ class NodeProcess(Process):
         """Raise an `Interrupt` in the process: at once, or as soon as it waits again."""
         if self._value is not PENDING:
             return
-        if self._generator.gi_running:  # type: ignore[attr-defined] # it is a generator
+        if is_running(self._generator) or self._target.callbacks is None:
             self.env.timeout(0).callbacks.append(lambda _: self.interrupt_now(cause))
         else:
+            # As in SimPy, others that wait for the same event keep waiting.
+            self._target.callbacks.remove(self._resume)
+            self._target = Event(self.env)
+            self._target.callbacks.append(self._resume)
             self.resume(Interrupt(cause), ok=False)
 
     def close(self) -> None:

@@ -2,7 +2,8 @@
 
 - The *main* process handles one message or timer after another.
 - A *timer loop* is part of a node, such as a leader's heartbeat sender: see `TimerLoop`.
-- Any other process was started with `Node.start_process`.
+- Any other process was started with `Node.start_process`. If it uses `Node.env`, it moves to
+  `sim.node_env`.
 
 A crash interrupts them all. Protocol code yields timers; this module turns them into SimPy events.
 """
@@ -30,12 +31,16 @@ from paxos_des.node import Node, Receive, Sleep
 from paxos_des.node.runtime.inbox import Received
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.events import DuplicateEvent, ErrorEvent, SendEvent, TimerEvent
-from paxos_des.sim.node_process import NodeProcess, Steps
+from paxos_des.sim.node_process import NodeProcess, Steps, is_running
+from paxos_des.sim.trace import BLOCK
 from paxos_des.support.first_release import compat
 from paxos_des.support.own_errors import raise_unless_users
 
 if TYPE_CHECKING:
     from paxos_des.sim.machine import Machine
+    from paxos_des.sim.node_env.node_environment import NodeEnvironment
+
+_WAITS = (Receive, Sleep)
 
 
 class Processes:
@@ -56,6 +61,10 @@ class Processes:
         self.main = NodeProcess(machine.env, self._serve(), machine.name)
         if not machine.runtime.has_made_node and machine.node.timer_loops:  # `__init__` has run
             self._start_loops()
+
+    @property
+    def node_env(self) -> "NodeEnvironment | None":
+        return self._machine.runtime.node_env  # type: ignore[return-value] # see `Machine.create_env`
 
     def start_node(self, *, is_restart: bool) -> None:
         """Start the node, and the timer loops that it has set by then."""
@@ -89,6 +98,11 @@ class Processes:
                     runtime.node.on_message(item.node, item.message)
                     if watched:
                         runtime.after_event()
+                elif runtime.node_env is not None and runtime.node_env.begin_step(item):
+                    trace.add(TimerEvent, env._now, machine.name, item)
+                    runtime.after_event()
+                    if len(trace.block) >= BLOCK:  # otherwise only a send would empty it
+                        trace.flush()
                 elif type(item) is SendEvent or type(item) is DuplicateEvent:
                     runtime.on_message(item.node, item.message)
                 elif type(item) is partial:
@@ -99,6 +113,8 @@ class Processes:
                     trace.add(TimerEvent, env._now, machine.name, item)
                     if self._sleeping and item in self._sleeping:
                         self._sleeping[item].resume()
+                        if runtime.node_env is not None:
+                            runtime.after_event()
                     elif item in runtime.loop_timers:
                         self.wake(item)
                         runtime.after_event()
@@ -114,6 +130,8 @@ class Processes:
             raise error  # it is for the caller: a run is too long, for example
         described = describe_exception(error, (type(self._machine.node),))
         self._machine.record(ErrorEvent, ("no-exceptions", *described))
+        if self.node_env is not None:
+            self.node_env.recover()
 
     def _add(self, name: str, steps: Steps) -> None:
         self.others[name] = NodeProcess(self._machine.env, steps, f"{self._machine.name}/{name}")
@@ -150,10 +168,11 @@ class Processes:
             expected = "a generator or a coroutine, such as self.tick()"
             refuse(TypeError(mismatch("start_process", expected, short_repr(steps))))
         self._started += 1
+        adopted = self.node_env.processes.adopted if self.node_env else ()
         if name is None:
-            is_taken = steps.__name__ in self.others
+            is_taken = steps.__name__ in self.others or steps.__name__ in adopted
             name = f"{steps.__name__}-{self._started}" if is_taken else steps.__name__
-        if type(name) is not str or name in self.others:
+        if type(name) is not str or name in self.others or name in adopted:
             steps.close()
             expected = "a name that is a str, and that no running process has"
             refuse(ValueError(mismatch("start_process", expected, short_repr(name))))
@@ -172,8 +191,20 @@ class Processes:
             process = self.others.get(name)
         except TypeError as error:
             refuse_failed(error, "interrupt_process", "the name of a process", name)
-        if process is not None:
+        env = self.node_env
+        if env is not None and name in env.processes.adopted:
+            env.processes.interrupt_now(env.processes.adopted[name], cause)
+        elif process is not None:
             process.interrupt_now(cause)
+
+    def running_plain(self) -> tuple[str, object] | None:
+        """Return the name and the generator of `run` or a started process, if it is executing."""
+        process, inbox = self._machine.env.active_process, self._machine.runtime.inbox
+        if process is not None and process is not self.main:
+            name = process.name.partition("/")[2]
+            if is_running(self.steps.get(name)):
+                return name, self.steps[name]
+        return ("run", inbox.run) if inbox and inbox.run and is_running(inbox.run) else None
 
     def _run(self, node: Node, steps: Any, name: str) -> Steps:  # noqa: ANN401 - a generator or a coroutine
         yield Event(self._machine.env)  # so that the first step has an active process, too
@@ -194,9 +225,10 @@ class Processes:
                     node.host.cancel_timer(timer)
                     is_alive, result = step(reason)
                 else:
-                    is_timeout = runtime.inbox and runtime.inbox.waiting.pop(timer, None)
+                    is_timeout = not received and runtime.inbox and runtime.inbox.time_out(timer)
                     is_alive, result = step((None, None) if is_timeout else received)
-                    if received is None:  # after a message, the runtime does that
+                    # After a message, the runtime does that. With `Node.env`, `_serve` does.
+                    if received is None and runtime.node_env is None:
                         runtime.after_event()
             return result
         finally:
@@ -211,14 +243,18 @@ class Processes:
         cause: Interrupt | Received | None = None,
     ) -> tuple[bool, object]:
         """Run a process until it waits. Return whether it does, or else what it has returned."""
+        runtime = self._machine.runtime
         try:
             while True:
                 found = steps.throw(cause) if isinstance(cause, Interrupt) else steps.send(cause)
+                is_plain = runtime.node_env is None and type(found) in _WAITS
+                if not is_plain and runtime.adopt(name, steps, found):
+                    return False, None
                 try:
                     if not isinstance(found, Receive):
                         _start_sleep(node, timer, found)
                         break
-                    inbox = self._machine.runtime.open_inbox()
+                    inbox = runtime.inbox or runtime.open_inbox()
                     if (cause := inbox.get(found, timer, self.others[name].resume)) is None:
                         break
                 except (TypeError, ValueError) as error:
@@ -241,12 +277,19 @@ class Processes:
         self._is_over = True
         for process in (self.main, *self.others.values()):
             process.interrupt_now("crash")
+        self._close_env()
 
     def close(self) -> None:
         """Stop all processes at the end of the run."""
         self._is_over = True
         for process in (self.main, *self.others.values()):
             process.close()
+        if self._machine.runtime.node_env is not None:
+            self._close_env()
+
+    def _close_env(self) -> None:
+        for steps in self.node_env.close() if self.node_env else ():
+            _end(self._machine.node, steps, GeneratorExit())
 
 
 class ProcessTable(Mapping[str, NodeProcess]):
@@ -294,6 +337,8 @@ def _end(node: Node, steps: Any, reason: BaseException) -> None:  # noqa: ANN401
 
 class _StoppedHost:
     """Ignores all calls."""
+
+    node_env = None
 
     def __getattr__(self, _: str) -> Any:  # noqa: ANN401 - any method of a host
         return lambda *_, **__: 0

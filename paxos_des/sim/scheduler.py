@@ -105,6 +105,7 @@ class ScheduledEnvironment(DeterministicEnvironment):
 
     def run(self, until: Any = None) -> None:  # noqa: ANN401 - as in other environments
         """Execute the chosen events until there is none, or the run is stopped or too long."""
+        self._require_runnable()
         assert type(until) is int, f"expected a horizon in µs, got {until}"
         while self.step_event(until) is not None:
             raise_if_time_is_up()

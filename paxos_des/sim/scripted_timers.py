@@ -6,10 +6,13 @@ from fnmatch import fnmatchcase
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.clock import Timers
 from paxos_des.sim.machine import Machine
+from paxos_des.sim.node_env.timeouts import TIMER_SUFFIX
 
 
 class ScriptedTimers(Timers):
-    """A script has no effect on steady timers: they measure time, such as that of a lease."""
+    """A script has no effect on steady timers: they measure time, such as that of a lease. The
+    timeouts of `Node.env` are the exception.
+    """
 
     def __init__(self, machine: Machine) -> None:
         super().__init__(machine.env, machine.name, self._fire_unless_held)
@@ -21,7 +24,7 @@ class ScriptedTimers(Timers):
     def set(self, timer: Timer, after_us: int, *, is_steady: bool = False) -> None:
         super().set(timer, after_us, is_steady=is_steady)
         self._due_us.pop(timer, None)
-        if not is_steady:
+        if not is_steady or timer.name.endswith(TIMER_SUFFIX):
             self._due_us[timer] = self._env.now + after_us
 
     def cancel(self, timer: Timer) -> None:
@@ -38,6 +41,9 @@ class ScriptedTimers(Timers):
         for timer in sorted(self._due_us, key=self._due_us.__getitem__):
             if timer not in self._running:
                 super().set(timer, 0)
+
+    def is_held(self, timer: Timer) -> bool:
+        return any(has_name(self._machine, name, timer) for name in self._holds)
 
     def next_due(self, name: object) -> Timer | None:
         """Return which timer of a name is due first; None if none is set."""

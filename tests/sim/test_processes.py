@@ -286,3 +286,17 @@ def test_a_node_can_be_crashed_while_its_processes_are_active():
         yield cluster.env.all_of([cluster.processes[name] for name in OF_A_LEADER])
 
     assert beside(crash).first_violation is None
+
+
+def test_a_crash_does_not_interrupt_a_process_that_waits_for_the_same_event_as_the_node():
+    def watch(cluster):
+        cluster.env.timeout(1).callbacks.append(lambda _: cluster.machines["acceptor-0"].crash())
+        yield cluster.processes["acceptor-0"].target | cluster.env.timeout(5)
+        assert cluster.env.now == 5
+
+    beside(watch)
+
+
+def test_extend_cannot_run_the_environment_before_the_nodes_start():
+    with pytest.raises(RuntimeError, match="called in extend"):
+        simulate(PAXOS, extend=lambda cluster: cluster.env.run(until=1_000))

@@ -14,8 +14,8 @@ def share_with_at_most_two_down(technicians):
 
 @pytest.mark.parametrize("technicians", [1, 2])
 def test_the_share_of_time_with_a_quorum_is_that_of_the_closed_form(technicians):
-    page, program = DOCS["simpy.md"], {"__name__": "crew"}
-    exec(blocks("python", page)[1], program)  # noqa: S102 - our own page
+    page, program = DOCS["reference/simpy.md"], {"__name__": "crew"}
+    exec(blocks("python", page)[0], program)  # noqa: S102 - our own page
     expected = share_with_at_most_two_down(technicians)
 
     shares = [program["share_with_quorum"](seed, technicians) for seed in range(40)]

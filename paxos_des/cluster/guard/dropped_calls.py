@@ -1,5 +1,5 @@
-"""Finds the calls of a run that have no effect, because their result is dropped: a `sleep` or
-`receive` that nobody waits for, and a generator or coroutine that never runs.
+"""Finds the calls of a run that have no effect, because their result is dropped: a `sleep`,
+`receive` or `env.timeout` that nobody waits for, and a generator or coroutine that never runs.
 
 The source tells where a result is dropped. Only the run tells what is called there. Watching
 makes a run slower, up to four times on Python 3.11. So few runs are watched: see `Extent`.
@@ -21,6 +21,8 @@ from os.path import basename
 from types import CodeType, FrameType, FunctionType, MethodType
 from typing import Any, Literal, NamedTuple
 
+from simpy import Timeout
+
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.program_hooks import program_hooks
@@ -40,7 +42,9 @@ call. It is the default, except for quiet runs: those belong to a search, or are
 _WAIT = "nobody waits for `{}` (a process has to yield or await it)"
 _GENERATOR = "`{}` makes a generator that never runs (it needs yield from or start_process)"
 _COROUTINE = "`{}` makes a coroutine that never runs (it needs await or start_process)"
+_WAIT_NAMES = ("sleep", "receive", "timeout")
 _SLEEP, _RECEIVE = Node.sleep.__code__, Node.receive.__code__
+_TIMEOUT = Timeout.__init__.__code__
 _RESUMABLE = CO_GENERATOR | CO_COROUTINE
 _BUILT_IN = {*dir(builtins), *dir(deque), *dir(dict), *dir(set)}
 """These may call a function and keep its results, as in `items.extend(map(function, keys))`."""
@@ -170,7 +174,7 @@ def _suspect_of(kind: type) -> _Suspect | None:
         for function in reachable.functions
         for code in nested_code(function.__code__)
     }
-    may_wait = reachable.may_use("sleep") or reachable.may_use("receive")
+    may_wait = any(map(reachable.may_use, ("sleep", "receive", "env")))
     if not (may_wait or any(_is_resumable(code) for code, _ in codes.values())):
         return None
     files: dict[str, SourceFile] = {}
@@ -209,7 +213,7 @@ def _suspect_sites(
     """Return the calls that drop a result, and have the name of a wait, a generator, a coroutine,
     one of the `unknown` callees, or a function that returns the result of any of these.
     """
-    suspects = {"sleep", "receive", *unknown}
+    suspects = {*_WAIT_NAMES, *unknown}
     suspects.update(code.co_name for code, _ in sites if _is_resumable(code))
     returned, dropped = set(), []
     for code, by_offset in sites:
@@ -227,7 +231,7 @@ def _suspect_sites(
 def _names_callee(site: CallSite) -> bool:
     """Return False for a method of another object: `log.append` need not be the node's `append`."""
     is_near = site.text.startswith((f"{site.name}(", f"self.{site.name}("))
-    return is_near or site.name in ("sleep", "receive")
+    return is_near or site.name in _WAIT_NAMES
 
 
 @lru_cache(maxsize=1)
@@ -250,7 +254,9 @@ def _on_call(code: CodeType, offset: int, callee: object, _: object) -> object:
         return _MONITORING.DISABLE
     while type(callee) in (MethodType, partial):
         callee = callee.__func__ if type(callee) is MethodType else callee.func  # type: ignore[attr-defined] # of a `partial`
-    if type(callee) is FunctionType:
+    if callee is Timeout:
+        _note(sys._getframe(1), _WAIT)
+    elif type(callee) is FunctionType:
         called = callee.__code__
         if called is _SLEEP or called is _RECEIVE:
             _note(sys._getframe(1), _WAIT)
@@ -266,7 +272,7 @@ def _on_profile_event(frame: FrameType, event: str, _: object) -> None:
     if event != "call":
         return
     code = frame.f_code
-    if code is _SLEEP or code is _RECEIVE:
+    if code is _SLEEP or code is _RECEIVE or code is _TIMEOUT:
         _note(frame.f_back, _WAIT)
     elif _is_resumable(code) and code.co_code[frame.f_lasti] == opmap["RETURN_GENERATOR"]:
         _note(frame.f_back, _GENERATOR)

@@ -19,6 +19,7 @@ from paxos_des.node.runtime.own_methods import (
     is_list_of_names,
     must_reach_of,
     place_of_use,
+    uses_env,
 )
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.costs import patterns_of
@@ -200,7 +201,9 @@ def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
     for kind in it.definition.classes:
         if is_of_package(kind) or program_hooks().is_program(kind):
             continue
-        if not is_written(kind.on_message) and code_of(kind).may_use("start_process"):
+        if not is_written(kind.on_message) and (
+            code_of(kind).may_use("start_process") or uses_env(kind)
+        ):
             why = "it has no on_message, and none of its processes has called receive"
             yield Doubt(f"a message to {kind.__name__}", why, partial(_reads_its_inbox, kind))
     kinds = it.definition.kinds

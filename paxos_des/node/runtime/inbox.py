@@ -18,6 +18,8 @@ KEPT_MAX = 10_000
 
 Received = tuple[Any, Any]
 """A sender and its message; after a timeout, both are None."""
+_CHECKED_MAX = 8
+"""An inbox remembers this many valid arguments of `receive`, so as not to check them again."""
 _REQUEST = Request("", 0, None)
 _NO_HANDLERS = (Node.on_message, Node.on_request)
 
@@ -29,15 +31,17 @@ def is_written(handler: object) -> bool:
 
 class Inbox:
     """The messages that wait for a process, and the processes that wait for a message. A process is
-    known by its timer.
+    known by its timer, and an event of `Node.env` by its `id`.
     """
 
     def __init__(self, node: Node, roster: Roster) -> None:
         self._node, self._roster = node, roster
         self.run: Any = None  # the generator or coroutine, if the node has `run`
-        self.waiting: dict[Timer, tuple[Receive, Callable[[Received], None]]] = {}  # longest first
+        # The longest wait comes first.
+        self.waiting: dict[Timer | int, tuple[Receive, Callable[[Received], None]]] = {}
         self._kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
         self._count = 0
+        self.checked_types: deque[tuple[type, ...]] = deque(maxlen=_CHECKED_MAX)
         self.is_used = False  # a process has waited for `receive`
 
     @property
@@ -53,14 +57,15 @@ class Inbox:
         for timer, (wanted, resume) in self.waiting.items():
             if not wanted.types or isinstance(message, wanted.types):
                 del self.waiting[timer]
-                if wanted.timeout is not None:
+                if wanted.timeout is not None and type(timer) is Timer:
                     self._node.host.cancel_timer(timer)
-                resume((sender, message))
+                wanted._value = received = sender, message
+                resume(received)
                 return True
         if self.run is None and getattr(handler, "__func__", None) not in _NO_HANDLERS:
             return False
         self._count += 1
-        kept = self._kept.setdefault(type(message), deque())
+        kept = self._kept.get(type(message)) or self._kept.setdefault(type(message), deque())
         kept.append((self._count, sender, message))
         if len(kept) > KEPT_MAX and self.run is None:
             kept.popleft()
@@ -71,25 +76,48 @@ class Inbox:
         self, wanted: Receive, timer: Timer, resume: Callable[[Received], None]
     ) -> Received | None:
         """Take out the oldest message that a process wants. If there is none, let it wait."""
+        if wanted.types not in self.checked_types:
+            self.note_wanted(wanted)
+        if self._kept and (received := self.take(wanted)):
+            return received
+        if wanted.timeout is not None:
+            Node.set_timer(self._node, timer, timeout_seconds(wanted.timeout))
+        self.waiting[timer] = wanted, resume
+        return None
+
+    def note_wanted(self, wanted: Receive) -> None:
+        """Check the arguments of a `receive`, and record whether it asks for requests."""
         try:
             if isinstance(_REQUEST, wanted.types) and not isinstance((), wanted.types):
                 self._roster.awaiting_requests.add(self._node.name)
         except TypeError:
             refuse_argument("receive", "classes of messages", wanted.types)
         self.is_used = True
-        oldest = None
+        self.checked_types.append(wanted.types)
+
+    def oldest_queue(self, wanted: Receive) -> deque[tuple[int, NodeId, Any]] | None:
+        """Return the queue that starts with the oldest matching message, if there is one."""
+        oldest, types = None, wanted.types
         for kept in self._kept.values():
-            if not wanted.types or isinstance(kept[0][2], wanted.types):
+            if not types or isinstance(kept[0][2], types):
                 oldest = kept if oldest is None or kept[0][0] < oldest[0][0] else oldest
-        if oldest is not None:
-            _, sender, message = oldest.popleft()
-            if not oldest:
-                del self._kept[type(message)]
-            return sender, message
-        if wanted.timeout is not None:
-            Node.set_timer(self._node, timer, _seconds(wanted.timeout))
-        self.waiting[timer] = wanted, resume
-        return None
+        return oldest
+
+    def take(self, wanted: Receive) -> Received | None:
+        oldest = self.oldest_queue(wanted)
+        if oldest is None:
+            return None
+        _, sender, message = oldest.popleft()
+        if not oldest:
+            del self._kept[type(message)]
+        wanted._value = received = sender, message
+        return received
+
+    def time_out(self, timer: Timer) -> bool:
+        """End the `receive` of a process whose timer has fired; return whether it was in one."""
+        if entry := self.waiting.pop(timer, None):
+            entry[0]._value = None, None
+        return entry is not None
 
     def start_run(self, steps: object) -> None:
         if not isinstance(steps, GeneratorType | CoroutineType):
@@ -98,22 +126,28 @@ class Inbox:
 
     def resume(self, received: Received | None) -> None:
         """Let `run` go on, until it waits for something that is not there."""
+        runtime: Any = self._node.host
         while True:
             try:
                 found = self.run.send(received)
             except StopIteration:
                 return
-            if isinstance(found, Sleep):
-                Node.set_timer(self._node, TIMEOUT, *found)
-                return
-            if not isinstance(found, Receive):
-                refuse_argument("run", "it to wait for self.receive() or self.sleep() only", found)
+            if runtime.node_env is not None or type(found) is not Receive:
+                is_plain = runtime.node_env is None and isinstance(found, (Sleep, Receive))
+                if not is_plain and runtime.adopt("run", self.run, found):
+                    return
+                if isinstance(found, Sleep):
+                    Node.set_timer(self._node, TIMEOUT, found.after, found.up_to)
+                    return
+                if not isinstance(found, Receive):
+                    expected = "it to wait for self.receive() or self.sleep() only"
+                    refuse_argument("run", expected, found)
             received = self.get(found, TIMEOUT, self.resume)
             if received is None:
                 return
 
 
-def _seconds(seconds: object) -> float:
-    if not isinstance(seconds, int | float) or not -inf < seconds < inf:
+def timeout_seconds(seconds: object) -> float:
+    if not isinstance(seconds, (int, float)) or not -inf < seconds < inf:
         refuse_argument("receive", "a timeout in seconds", seconds)
     return seconds

@@ -130,7 +130,8 @@ def groups_receiving_requests(kinds: Mapping[str, type[Node]]) -> tuple[str, ...
     found = [
         group
         for group, kind in kinds.items()
-        if hasattr(kind, "run") or (calls(kind, "start_process") and _takes_requests(kind))
+        if (hasattr(kind, "run") and not starts_run_itself(kind))
+        or (_may_receive_in_process(kind) and _takes_requests(kind))
     ]
     if not found:
         with_processes = groups_with_processes(kinds)
@@ -148,8 +149,23 @@ def decides_without_clients(kinds: tuple[type[Node], ...]) -> bool:
     return any(calls(kind, "learned") for kind in kinds)
 
 
+def _may_receive_in_process(kind: type) -> bool:
+    return calls(kind, "start_process") or (uses_env(kind) and calls(kind, "receive"))
+
+
+def uses_env(kind: type) -> bool:
+    return calls(kind, "env") and uses_member(kind, "env")
+
+
+@code_cache(maxsize=256)
+def starts_run_itself(kind: type) -> bool:
+    """Return whether `run` is an ordinary process, as in `self.env.process(self.run())`."""
+    has_env = calls(kind, "env") and any(use.is_sure for use in _uses(kind, "env"))
+    return has_env and _is_run_a_helper(kind)
+
+
 def groups_with_processes(kinds: Mapping[str, type[Node]]) -> tuple[str, ...]:
-    return tuple(group for group, kind in kinds.items() if calls(kind, "start_process"))
+    return tuple(group for group, kind in kinds.items() if _may_receive_in_process(kind))
 
 
 def ignores_requests(kind: type[Node]) -> bool:
@@ -179,7 +195,7 @@ def replaced_by_run(kind: type, handlers: tuple[str, ...]) -> tuple[str, ...]:
     """Return those handlers that a user has written in vain, because the class has `run`. Those of
     the bases of the class with `run` do not count: it overrides them.
     """
-    if getattr(kind, "run", None) is None:
+    if getattr(kind, "run", None) is None or starts_run_itself(kind):
         return ()
     having = (one for one in kind.__mro__ if hasattr(one, "run") and not is_of_package(one))
     written = {name for one in having for name in vars(one)}

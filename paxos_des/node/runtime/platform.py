@@ -9,6 +9,19 @@ from paxos_des.node.runtime.outbox import Outbox
 from paxos_des.node.runtime.timers import Timer
 
 
+class NodeEnv(Protocol):
+    """What a runtime needs from `Node.env`."""
+
+    def adopt(self, name: str, steps: object, yielded: object) -> bool:
+        """Take over a process if what it has yielded needs the environment; return whether so."""
+
+    def begin_step(self, item: object) -> bool:
+        """Prepare for a message or timer, and return whether it is the environment's own timer."""
+
+    def finish_step(self) -> None:
+        """Process the events that are due."""
+
+
 class Platform(Protocol):
     """What a node runs on, in all its lives. In the simulator, that is `sim.machine.Machine`."""
 
@@ -53,6 +66,8 @@ class Platform(Protocol):
 
     def wake(self, timer: Timer) -> None:
         """Run one round of a `TimerLoop`; without processes, by `node.run_loop_once`."""
+
+    def create_env(self, runtime: Any) -> NodeEnv: ...  # noqa: ANN401 - `Runtime` imports this module
 
     def start_process(self, steps: object, name: str | None) -> str:
         """Run a process, and call `Runtime.after_event` whenever it has woken up and worked."""

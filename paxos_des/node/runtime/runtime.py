@@ -13,9 +13,12 @@ from contextvars import copy_context
 from numbers import Real
 from typing import Any
 
+from simpy import Event
+
 from paxos_des.errors import call_for_user, refuse, refuse_failed
 from paxos_des.names import NodeId, is_of_package
 from paxos_des.node import Node, Request, Write
+from paxos_des.node.host import CREATING_HOST
 from paxos_des.node.params import GIVEN_PARAMS
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.events import LearnEvent, PrimaryEvent
@@ -30,8 +33,8 @@ from paxos_des.node.runtime.mistakes import (
     refuse_shared_state,
     refuse_wrong_time,
 )
-from paxos_des.node.runtime.own_methods import own_methods, wakes_loops
-from paxos_des.node.runtime.platform import Platform
+from paxos_des.node.runtime.own_methods import own_methods, starts_run_itself, wakes_loops
+from paxos_des.node.runtime.platform import NodeEnv, Platform
 from paxos_des.node.runtime.roster import Roster, peers_of
 from paxos_des.node.runtime.stored_values import WatchedValues
 from paxos_des.node.runtime.timers import Timer, TimerNames
@@ -56,8 +59,8 @@ class Runtime:
 
     __slots__ = (
         "_at_once", "_has_run", "_opens_requests", "has_made_node", "has_started", "inbox",
-        "is_ours", "leader", "loop_timers", "name", "node", "on_end", "platform", "roster",
-        "timer_names", "watched",
+        "is_ours", "leader", "loop_timers", "name", "node", "node_env", "on_end", "platform",
+        "roster", "timer_names", "watched",
     )  # fmt: skip
 
     def __init__(
@@ -68,6 +71,7 @@ class Runtime:
         self._opens_requests = False  # the node gets a `Request`, not the message of the client
         self.loop_timers: tuple[Timer, ...] = ()  # they resume a timer loop, without `on_timer`
         self.inbox: Inbox | None = None  # if the node has a process that can receive
+        self.node_env: NodeEnv | None = None  # created on first use
         self.leader: NodeId | None = None
         self.on_end: Callable[[], object] | None = None  # called when this life is discarded
         self.timer_names = TimerNames()
@@ -85,7 +89,11 @@ class Runtime:
             GIVEN_PARAMS.set(roster.params)
         if kept and roster.restores_early:
             KEPT_WRITES.set(kept)
-        node = create()
+        token = CREATING_HOST.set(self)
+        try:
+            node = create()
+        finally:
+            CREATING_HOST.reset(token)
         # Whether this package defines the class of the node, and so there are no mistakes to find.
         self.is_ours = is_of_package(type(node) if isinstance(node, Node) else node)
         if not isinstance(node, Node):
@@ -119,7 +127,7 @@ class Runtime:
             node.__init__()  # type: ignore[misc] # with a name, a host and what was stored
         run = getattr(node, "run", None) if self._has_run else None
         self.has_started = True
-        if run is None:
+        if run is None or starts_run_itself(type(node)):
             self.call(node.on_restart if is_restart else node.on_start)
         else:
             inbox = self.open_inbox()
@@ -133,6 +141,16 @@ class Runtime:
     def open_inbox(self) -> Inbox:
         self.inbox = self.inbox or Inbox(self.node, self.roster)
         return self.inbox
+
+    def open_env(self) -> NodeEnv:
+        self.node_env = self.node_env or self.platform.create_env(self)
+        return self.node_env
+
+    def adopt(self, name: str, steps: object, yielded: object) -> bool:
+        """Hand a process over to `Node.env` if it needs that, and return whether it does."""
+        if self.node_env is None and not isinstance(yielded, Event):
+            return False
+        return self.open_env().adopt(name, steps, yielded)
 
     @property
     def lacks_handler(self) -> bool:
@@ -167,12 +185,12 @@ class Runtime:
             pass
         elif (result := self.node.on_message(sender, message)) is not None:  # type: ignore[func-returns-value]
             refuse_result(self.node.on_message, result)
-        if self.watched or roster.is_watched:
+        if self.watched or roster.is_watched or self.node_env is not None:
             self.after_event()
 
     def on_timer(self, timer: Timer) -> None:
         if self.inbox is not None and timer == TIMEOUT and self.inbox.run is not None:
-            self.inbox.waiting.pop(TIMEOUT, None)
+            self.inbox.time_out(TIMEOUT)
             self.call(self.inbox.resume, (None, None))
             return
         if timer in self.loop_timers:  # the platform has no process that waits for it
@@ -181,18 +199,20 @@ class Runtime:
         name = self.timer_names.name_of(timer) if self.timer_names else timer
         if (result := self.node.on_timer(name)) is not None:  # type: ignore[func-returns-value]
             refuse_result(self.node.on_timer, result)
-        if self.watched or self.roster.is_watched:
+        if self.watched or self.roster.is_watched or self.node_env is not None:
             self.after_event()
 
     def call(self, handler: Callable[..., object], *arguments: Any) -> None:
         """Call any other handler of the node."""
         if (result := handler(*arguments)) is not None:
             refuse_result(handler, result)
-        if self.watched or self.roster.is_watched:
+        if self.watched or self.roster.is_watched or self.node_env is not None:
             self.after_event()
 
     def after_event(self) -> None:
-        """Look at what the node has done: at its storage, and at the invariants."""
+        """Process the node's due SimPy events, and then check its storage and the invariants."""
+        if self.node_env is not None:
+            self.node_env.finish_step()
         if self.watched:
             self.watched.require_unchanged(self.node.storage)
         if self.roster.invariants and self.name in self.roster.names:

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Literal, NamedTuple, TypeVar
 
+from simpy import Event
+
 from paxos_des.errors import printable
-from paxos_des.node import Receive, Sleep
 from paxos_des.node.runtime import messages
 from paxos_des.report.differences import Update, describe_path, describe_update, overlap
 from paxos_des.report.explanation.step_words import StepWords, name_for, timer_words
@@ -211,7 +212,7 @@ class Listing:
 
     def _ending(self, call: FunctionCall) -> str:
         result = call.result
-        if type(result) in (Receive, Sleep) and call.ends == "yields":
+        if isinstance(result, Event) and call.ends == "yields":
             return ", waits"
         if call.ends in ("returns", "yields") and (result is not None or _has_return(call)):
             return f", {call.ends} {self._value(result)}"

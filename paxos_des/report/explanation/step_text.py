@@ -81,6 +81,10 @@ class StepWriter:
     # Facts about the cause.
 
     def _remarks(self, call: HandlerCall) -> Iterator[str]:
+        if call.resumed:
+            more = ", …" if call.resumed[_NAMED_MAX:] else ""
+            noun = "processes" if call.resumed[1:] else "process"
+            yield f"{noun} {', '.join(call.resumed[:_NAMED_MAX])}{more}"
         if call.message_id is not None:
             yield from self._remarks_on_message(call)
         if call.kind == RESTART and call.state_updates:

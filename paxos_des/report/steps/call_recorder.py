@@ -289,10 +289,12 @@ class _Listed:
         del recorder._running[call.node]
         self.end_line(None, None)
         recorder.states.note_step(call.node)
+        if env := self.machine.processes.node_env:
+            call.resumed = tuple(dict.fromkeys(env.processes.resumed))
         if inbox and call.crash_us == inf:
             watcher = recorder._inboxes.get(call.node)
             if watcher is None or watcher.inbox is not inbox:
-                recorder._inboxes[call.node] = InboxWatcher(inbox, self.machine.processes.steps)
+                recorder._inboxes[call.node] = InboxWatcher(inbox, self.machine.processes)
             recorder._inboxes[call.node].note(call)
 
     def end_line(self, line: RanLine | None, waiting: RanLine | None) -> None:

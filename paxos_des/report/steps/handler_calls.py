@@ -93,6 +93,7 @@ class HandlerCall:
     ended: frozenset[str] = frozenset()  # the variables of functions that return in it
     kept: int = 0  # if its message stays in the inbox: how many of that type are there
     taken: "list[HandlerCall]" = field(default_factory=list)  # their messages leave the inbox
+    resumed: Sequence[str] = ()  # the processes of `Node.env` that run in it, in order
     waits: Sequence[ProcessWait] = ()  # after it
     crash_us: float = inf  # if it is the last of a life
 

@@ -13,8 +13,10 @@ from pathlib import Path
 from types import CodeType, FrameType, GeneratorType, ModuleType
 from typing import Any, NamedTuple, Protocol
 
+from simpy import Environment, Event
+
 from paxos_des.cluster.eventually_watch import EventuallyWatch
-from paxos_des.node import Node, Receive, Sleep, run_loop_once, wake_loop
+from paxos_des.node import Node, run_loop_once, wake_loop
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.storage import Storage
@@ -332,7 +334,9 @@ class CodeTracer:
             if not (inner and inner[0].ends == "yields"):
                 self._observer.waiting = call.lines[-1]
         call.result = (
-            result if type(result) in (Receive, Sleep) else self._observer.snapshot(result)
+            result
+            if call.ends == "yields" and issubclass(type(result), Event)
+            else self._observer.snapshot(result)
         )
         if caller is None and call.is_check and call.ends == "returns" and result is None:
             self.calls.remove(call)  # it holds
@@ -396,8 +400,6 @@ def _keeps_whole(lookup: Lookup, expression: Expression, found: Found) -> bool:
 
 def _is_data(value: object) -> bool:
     """Return False for functions, classes and the parts of the simulator."""
-    is_machinery = issubclass(type(value), (ModuleType, Runtime, GeneratorType))
+    is_machinery = issubclass(type(value), (ModuleType, Runtime, GeneratorType, Environment, Event))
     is_machinery = is_machinery or type(value).__module__ == "random"
-    return not (
-        is_machinery or value is METHOD or callable(value) or type(value) in (Receive, Sleep)
-    )
+    return not (is_machinery or value is METHOD or callable(value))

@@ -1,13 +1,18 @@
 """What the processes of a node wait for in `receive`, and which messages wait in its inbox."""
 
 from collections import defaultdict, deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from simpy.events import Condition, Event
+
+from paxos_des.node import Receive
 from paxos_des.node.runtime.inbox import TIMEOUT, Inbox
-from paxos_des.report.snapshots import frames_of
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.describe import format_duration
+from paxos_des.sim.node_env.tracebacks import frames_of
+from paxos_des.sim.processes import Processes
 
 if TYPE_CHECKING:
     from paxos_des.report.steps.handler_calls import HandlerCall
@@ -26,7 +31,7 @@ class ProcessWait(NamedTuple):
 class InboxWatcher:
     """Follows the inbox of one life of a node."""
 
-    def __init__(self, inbox: Inbox, processes: Mapping[str, object]) -> None:
+    def __init__(self, inbox: Inbox, processes: Processes) -> None:
         self.inbox, self._processes = inbox, processes
         self._count = 0
         self._kept = defaultdict[type, deque["HandlerCall"]](deque)
@@ -45,17 +50,47 @@ class InboxWatcher:
         call.waits = list(self._waiting(call))
 
     def _waiting(self, call: "HandlerCall") -> Iterator[ProcessWait]:
-        for timer, entry in self.inbox.waiting.items():
-            name = "run" if timer == TIMEOUT else str(timer.name).removesuffix(" (process)")
-            if name not in self._waits or self._waits[name][0] is not entry:
-                *_, frame = frames_of(self._processes.get(name, self.inbox.run))
+        for name, steps, wait, event in self._targets():
+            if not (wanted := _wanted_by(event)):
+                continue
+            if name not in self._waits or self._waits[name][0] is not wait:
+                *_, frame = frames_of(steps)
                 line = f"{Path(frame.f_code.co_filename).name}:{frame.f_lineno}"
-                kinds = " or ".join(getattr(one, "__name__", str(one)) for one in entry[0].types)
-                text = f"{name} waits for {kinds or 'any message'} at {line}"
+                text = f"{name} waits for {' or '.join(dict.fromkeys(wanted))} at {line}"
                 is_idle = self._first.setdefault(name, text) == text
-                self._waits[name] = entry, ProcessWait(text, call, is_idle)
-            if entry[0].timeout is None:
+                self._waits[name] = wait, ProcessWait(text, call, is_idle)
+            if not _times_out(event):
                 yield self._waits[name][1]
+
+    def _targets(self) -> Iterator[tuple[str, object, object, Event]]:
+        """Yield each process's name, generator, an object that identifies its wait, and event."""
+        for timer, entry in self.inbox.waiting.items():
+            if isinstance(timer, Timer):
+                name = "run" if timer == TIMEOUT else str(timer.name).removesuffix(" (process)")
+                yield name, self._processes.steps.get(name, self.inbox.run), entry, entry[0]
+        if env := self._processes.node_env:
+            for process, info in env.processes.alive.items():
+                yield info.name, info.steps, process.target, process.target
+
+
+def _wanted_by(event: Event) -> list[str]:
+    """Return the names of the messages that an event still waits for."""
+    if isinstance(event, Receive) and not (event.is_bound and event.triggered):
+        return [getattr(kind, "__name__", str(kind)) for kind in event.types] or ["any message"]
+    wanted = []
+    for part in event._events if isinstance(event, Condition) else ():
+        wanted += _wanted_by(part)
+    return wanted
+
+
+def _times_out(event: Event) -> bool:
+    """Return whether an event may happen through the mere passage of time."""
+    if isinstance(event, Condition):
+        combine = all if event._evaluate is Condition.all_events else any
+        return combine(map(_times_out, event._events))
+    if isinstance(event, Receive):
+        return (event.is_bound and event.triggered) or event.timeout is not None
+    return True  # a timeout, or an event that a timeout elsewhere may trigger
 
 
 def waits_at(calls: Sequence["HandlerCall"], at_us: int) -> list[ProcessWait]:

@@ -47,7 +47,9 @@ class Probe:
         self.error: tuple[str, str] | None = None  # a check and its message
         self.has_answer = False
         self.unsupported: _UnsupportedError | None = None  # even if the node has caught it
-        self.runtime = Runtime(create, self, roster, disk)
+        with suppress(_UnsupportedError):  # a role's `__init__` may use `Node.env`
+            self.runtime = Runtime(create, self, roster, disk)
+        self.require_supported(name)
         roster.invariants.clear()  # they need all nodes: see `Judge`
 
     def handle(self, handler: Callable[..., object], *arguments: Any, **options: Any) -> None:
@@ -147,6 +149,9 @@ class Probe:
         self._unsupported("it has a process, whose state cannot be compared")
 
     interrupt_process = start_process
+
+    def create_env(self, _: Runtime) -> NoReturn:
+        self._unsupported("it uses self.env, whose state cannot be compared")
 
 
 HANDLER_CALLERS.append(Probe.handle.__code__)

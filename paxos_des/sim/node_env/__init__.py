@@ -1,0 +1,1 @@
+"""`Node.env`: a SimPy environment for each incarnation of a node."""

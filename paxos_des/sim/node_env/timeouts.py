@@ -1,0 +1,137 @@
+"""Runs the delayed events of a node's environment on the node's timers.
+
+An event has a timer only while it has callbacks, so a timeout that lost a race adds no step to the
+run. The timer is named after the process that created the event. Scripts and searches can fire it
+early or late, like any other timer.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from heapq import heappop, heappush
+from itertools import count
+from math import inf
+from typing import TYPE_CHECKING, Any
+
+from simpy import Event
+from simpy.events import EventPriority
+
+from paxos_des.node import Sleep
+from paxos_des.node.runtime.timers import Timer
+from paxos_des.sim.node_env.name_pool import NamePool
+
+if TYPE_CHECKING:
+    from paxos_des.sim.machine import Machine
+
+TIMER_SUFFIX = " (timeout)"
+
+
+@dataclass(slots=True, eq=False)
+class Delayed:
+    """An event and its time on the node's clock. The two times differ for `sleep(after, up_to)`."""
+
+    event: Event
+    priority: EventPriority
+    earliest_us: int
+    due_us: int
+    creator: str
+    timer: Timer | None = None
+
+
+class _WatchedCallbacks(list[Any]):
+    """The callbacks of an event that has no timer. Adding one asks for a timer."""
+
+    __slots__ = ("delayed", "needing_timer")
+    delayed: Delayed
+    needing_timer: list[Delayed]
+
+    def append(self, callback: Callable[[Event], None]) -> None:
+        self.needing_timer.append(self.delayed)
+        super().append(callback)
+
+
+class Timeouts:
+    """The events of one environment that are scheduled for a later time."""
+
+    def __init__(self, machine: "Machine") -> None:
+        self._machine = machine
+        self._order = count()
+        self._names = NamePool(TIMER_SUFFIX)
+        self._future: list[tuple[int, int, Delayed]] = []  # a heap
+        self._overdue: list[Delayed] = []  # their time has come, but their timers have not fired
+        self._needing_timer: list[Delayed] = []
+        self.by_timer: dict[Timer, Delayed] = {}
+        self.idle_until_us: float = inf  # no event is due before this time
+
+    def add(self, delayed: Delayed) -> None:
+        heappush(self._future, (delayed.due_us, next(self._order), delayed))
+        self._needing_timer.append(delayed)
+        if not self._overdue:
+            self.idle_until_us = self._future[0][0]
+
+    def next_due_us(self) -> float:
+        scheduled = self._overdue + [delayed for _, _, delayed in self._future]
+        return min((one.due_us for one in scheduled if not one.event.processed), default=inf)
+
+    def take_due(self, now_us: int, fired: Delayed | None) -> list[Delayed]:
+        """Return the events to process in this step, in order.
+
+        A timer that fires takes along all events that were due no later than its own, because
+        SimPy processes simultaneous timeouts before any event that they trigger. Other due events
+        keep waiting for their timers, or simply count as processed if they have no callbacks.
+        """
+        future, overdue = self._future, self._overdue
+        while future and future[0][0] <= now_us:
+            overdue.append(heappop(future)[2])
+        due = []
+        if overdue:
+            self._overdue = []
+            for delayed in overdue:
+                if delayed.event.callbacks is None:  # its timer fired early
+                    continue
+                if fired and delayed.due_us <= fired.due_us and not self._is_held(delayed):
+                    due.append(delayed)
+                elif delayed.event.callbacks:
+                    self._overdue.append(delayed)
+                else:
+                    delayed.event.callbacks = None  # type: ignore[assignment] # as SimPy does
+        if fired and fired not in due and not fired.event.processed:
+            due.append(fired)
+        if not self._overdue:
+            self.idle_until_us = future[0][0] if future else inf
+        return due
+
+    def _is_held(self, delayed: Delayed) -> bool:
+        return delayed.timer is not None and self._machine.timers.is_held(delayed.timer)
+
+    def update_timers(self, now_us: int) -> None:
+        """Leave a timer running for exactly those events that have callbacks."""
+        needless = []
+        for timer, delayed in self.by_timer.items():
+            if not delayed.event.callbacks:
+                needless.append(timer)
+        for timer in needless:
+            delayed = self.by_timer.pop(timer)
+            delayed.timer = None
+            self._machine.cancel_timer(timer)
+            self._names.release(delayed.creator, timer.name)
+            self._watch(delayed)
+        for delayed in self._needing_timer:
+            if not delayed.event.callbacks:
+                self._watch(delayed)
+            elif delayed.timer is None:
+                self._set_timer(delayed, now_us)
+        self._needing_timer.clear()
+
+    def _set_timer(self, delayed: Delayed, now_us: int) -> None:
+        timer = delayed.timer = Timer(self._names.take(delayed.creator))
+        self.by_timer[timer] = delayed
+        low_us, high_us = delayed.earliest_us - now_us, delayed.due_us - now_us
+        if low_us < 0:
+            low_us, high_us = 0, max(high_us, 0)
+        # A clock jump does not change `env.now`, so it must not move a timeout either.
+        self._machine.set_timer(timer, low_us, high_us, is_steady=type(delayed.event) is not Sleep)
+
+    def _watch(self, delayed: Delayed) -> None:
+        if delayed.event.callbacks is not None:
+            callbacks = delayed.event.callbacks = _WatchedCallbacks()
+            callbacks.delayed, callbacks.needing_timer = delayed, self._needing_timer
