@@ -86,25 +86,24 @@ def simulate(
     Parameters
     ----------
     seed
-        Decides all random choices. Without a schedule, the default is 0.
+        Determines all random choices. Defaults to 0 unless a schedule is given.
     schedule
-        Overrides, as `Choice` objects or the dicts of a failure file. Other choices are random if
-        there is a seed, and else the default: median delays, no loss, no faults.
+        Overrides, as `Choice` objects or dicts from a failure file. Other choices are random if
+        there is a seed, and otherwise take their defaults: median delays, no loss, no faults.
     record
         `digest` computes the hash of the trace, `trace` also keeps the trace, `nothing` does
         neither.
     checks
-        Names of the checks to run; `no-exceptions` always runs. A violation stops the run, unless
-        it is of `linearizability` or of a deadline, or happens while the nodes start.
+        Names of the checks to run; `no-exceptions` always runs. Violations stop the run, except for
+        `linearizability`, missed deadlines, and violations during node start-up.
     extend
         Called with the cluster before it starts, for example to [add SimPy
         processes](../simpy.md#add-your-own-processes).
     observe
-        Called with the cluster and the votes before it starts, to collect data. It must not change
-        the run, and is not called when the run is repeated.
+        Called with the cluster and its votes before the run, to collect data. It must not affect
+        the run, and is not called for reruns.
     stop_at
-        Names of the checks whose violation ends the run; by default, all. `no-exceptions` is always
-        one.
+        The checks whose violation ends the run (default: all). Always includes `no-exceptions`.
     **keys
         Scenario keys to change, such as `protocol` or `drop`.
     """
@@ -233,9 +232,8 @@ class _Lines(str):  # noqa: SLOT000
 class Run:
     """The result of a simulation.
 
-    Explanations, pictures, `violations`, `client_history`, `schedule`, `decisions` and a `trace`
-    that was not kept repeat the simulation. If that gives another run, it is a
-    NotReproducibleError.
+    Explanations, pictures, `violations`, `client_history`, `schedule`, `decisions` and an
+    unrecorded `trace` rerun the simulation, raising NotReproducibleError if the rerun differs.
 
     Attributes
     ----------
@@ -244,20 +242,20 @@ class Run:
     digest
         SHA-256 of the trace; None with `record="nothing"`.
     verdict
-        "violated" if any check is; "unknown" if any could not decide, or nothing was checked; else
-        "ok".
+        "violated" if any check is violated; "unknown" if any was inconclusive or nothing was
+        checked; otherwise "ok".
     verdicts
         The verdict of each check, by name.
     reasons
-        By check, why its verdict is "unknown".
+        The reason for each "unknown" verdict, by check.
     gap
-        Where a hosted library used something that is not simulated, or the simulator itself failed.
-        The run has ended there. Also set if a process [lacks
-        clients](nodes.md#which-nodes-clients-contact). With a gap, no check is "ok".
+        Why the run could not be simulated: a hosted library used an unsupported feature, the
+        simulator failed, or a process [has no clients](nodes.md#which-nodes-clients-contact). The
+        first two end the run. If this is set, no check is "ok".
     tolerated
-        How often a `Program` has tolerated each exception, by its class and line.
+        Counts of the exceptions that a `Program` tolerated, by class and line.
     logged
-        The same for exceptions that it has logged or printed.
+        Counts of the exceptions that a `Program` logged or printed, by class and line.
     no_quorum
         The missing nodes or links, if they make `liveness` unknown.
     no_contact
@@ -265,18 +263,18 @@ class Run:
     reached
         How often nodes have reached each mark.
     leader_histories
-        For each leader, the values that it has learned, by slot: None in a gap, and `FORGOTTEN`
-        where a snapshot has replaced them. Use `tuple(history)` to print or compare one. A leader
-        of Paxos loses its values when it restarts.
+        Each leader's learned values, by slot: None for a gap, and `FORGOTTEN` for a value replaced
+        by a snapshot. Use `tuple(history)` to print or compare one. A Paxos leader loses its values
+        when it restarts.
     logs
-        What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`.
-        `logs[None]` has the indexes without a log that are texts, or tuples other than pairs.
+        Values learned in named logs, by log, node and index: `logs["x"]["node-0"][3]`. `logs[None]`
+        holds the unnamed log's entries whose index is a string or a non-pair tuple.
     stats
         Counts and latencies: see `Stats`.
     nemesis
         What the nemesis did; None without one.
     overrides
-        The schedule that `simulate` got.
+        The schedule passed to `simulate`.
     unused_overrides
         Overrides for choices that never came up.
     override_numbers
@@ -386,9 +384,9 @@ class Run:
         return f"{said}: {why}" if why else said
 
     def explain(self, step: int | None = None, *, node: str | None = None) -> str:
-        """Return what `paxos-des show` prints: the verdict, and the steps that lead to the first
-        violation. With the number of a `step`, return its code with its values. With the name of a
-        `node`, return all its steps.
+        """Return what `paxos-des show` prints: the verdict and the steps leading to the first
+        violation. Pass a `step` number for that step's code and values, or a `node` name for all of
+        that node's steps.
         """
         from paxos_des.report.explanation.explain import text_for_run  # noqa: PLC0415 - few runs need it
 
@@ -396,8 +394,8 @@ class Run:
 
     @cached_property
     def words(self) -> Words:
-        """What each override, and each fault of the scenario, does in this run. The simulation is
-        repeated, unless that would call a function of yours again or has no end.
+        """Descriptions of what each override and scripted fault did. This reruns the simulation,
+        unless the rerun would invoke your callbacks again or never finish.
         """
         is_endless = any(one.runaway for one in self._violations)
         repeat = partial(self._repeat, "nothing", "nothing")
@@ -429,21 +427,21 @@ class Run:
 
     @cached_property
     def client_history(self) -> tuple[ClientRecord, ...]:
-        """What clients requested and were answered."""
+        """The clients' requests and responses."""
         history = HistoryRecorder()
         self._repeat("nothing", observe=lambda cluster, _: history.observe(cluster.trace))
         return history.records(self.stats.simulated_us)
 
     @property
     def first_violation(self) -> Violation | None:
-        """The first violation, without repeating the run. It lacks its `entries`, and perhaps some
+        """The first violation, available without a rerun. It omits `entries` and possibly some
         `evidence`.
         """
         return self._violations[0] if self._violations else None
 
     @cached_property
     def violations(self) -> tuple[Violation, ...]:
-        """All violations, with the trace entries that prove them, if the run can be repeated."""
+        """All violations, including the trace entries that prove them if a rerun is possible."""
         if not self._violations:
             return ()
         try:
@@ -460,17 +458,15 @@ class Run:
         )
 
     def save(self, path: str | Path) -> None:
-        """Save a run that violates a check as a [failure](failures.md#save-a-run), without
-        shrinking it. For any other run, an InputError has the call that repeats it.
+        """Save a failing run as a [failure file](failures.md#save-a-run), without shrinking it. For
+        any other run, raise an InputError that shows how to reproduce it.
         """
         from paxos_des.report.saved_run import save_run  # noqa: PLC0415 - few runs need it
 
         save_run(self, as_path(path))
 
     def timeline(self, path: str | Path, *, command: str = "") -> None:
-        """Write a self-contained HTML page that explains the run. It shows `command` as the way to
-        repeat it.
-        """
+        """Write a self-contained HTML report, showing `command` as the way to reproduce the run."""
         from paxos_des.report.page.page import write_page  # noqa: PLC0415 - few runs need it
 
         self._repeat("nothing")
@@ -479,8 +475,8 @@ class Run:
         write_page(self, output_path(path, "html"), command=command)
 
     def picture(self, path: str | Path | None = None) -> "Picture":
-        """Return the run as SVG, which a notebook shows: the steps to a violation, or else an
-        overview. With a path, also save it.
+        """Return an SVG of the steps leading to a violation, or an overview if there is none. It
+        displays in notebooks, and is saved if you pass a path.
         """
         from paxos_des.report.picture import picture_of  # noqa: PLC0415 - as above
 

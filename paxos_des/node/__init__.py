@@ -34,7 +34,7 @@ __all__ = [
 
 
 class Request(NamedTuple):
-    """What a client asks for. It may come twice, with the same `number`."""
+    """A client request. Retries and duplicates carry the same `number`."""
 
     client: str  # the client's name
     number: int  # the number of the request at this client
@@ -82,44 +82,44 @@ _new_tuple = tuple.__new__  # faster than calling a named tuple's class
 
 
 class Node:
-    """One role of a protocol, on a machine of its own.
+    """A protocol participant running on its own simulated machine.
 
-    Handlers run one at a time, and never wait. What a node sends leaves only when its earlier
-    writes are durable, unless it has `waits=False`.
+    Handlers run one at a time and never block. Outgoing messages are held until the node's earlier
+    writes are durable, unless sent with `waits=False`.
 
     Attributes
     ----------
     invariants
-        Functions of the nodes that are up, called after every event and at the end of the run. They
-        raise an exception if something is wrong. One with a second parameter gets a dict that lasts
-        as long as the run.
+        Functions called with the running nodes after every event and at the end of the run. They
+        raise an exception to report a violation. An optional second parameter receives a dict that
+        persists for the whole run.
     eventually
-        Functions like `invariants` that [must come true](../liveness.md#eventual-properties).
+        Like `invariants`, but must [hold eventually](../liveness.md#eventual-properties).
     must_reach
-        Marks that some schedule of a search has to reach.
+        Coverage marks that a search must reach in at least one schedule.
     model
-        What clients may see: a function that returns, for a state and an operation, the next state
-        and the result. The first state is None. A [third
+        The sequential specification: a function from a state (initially None) and an operation to
+        the next state and the result. A [third
         parameter](histories.md#a-model-that-allows-several-results) allows several results.
     operations
-        What clients ask for, each as likely; or a function of a `Random`, the client's name and the
-        request's number that draws it.
+        The workload: a list of equally likely operations, or a function that generates one from a
+        `Random`, the client's name and the request number.
     nodes_needed
-        How many nodes of its group make progress possible: a number, or "all". By default, it is
-        a majority.
+        How many nodes in this group are needed for progress: a number or "all". Defaults to a
+        majority.
     cluster_sizes
         The sizes of its group for which the protocol is correct, such as `(3, 5)`. `fuzz`,
         shrinking and `scenarios` use them.
     params
-        Settings with their defaults, which the key `params` changes.
+        Settings and their defaults, which the `params` scenario key overrides.
     env
         The node's own [`simpy.Environment`](simpy.md), whose time is `now`. A crash discards it.
     host
         The simulator's side of the node.
     storage
-        What the node keeps when it crashes; all else is lost.
+        Persistent storage, the only state that survives a crash.
     wall_clock
-        The time in seconds, on the clock that has the node's offset and jumps. It may go back.
+        Wall-clock time in seconds. It includes skew and jumps, so it can go backwards.
     """
 
     name: str  # the node's name, such as `node-0`
@@ -158,8 +158,8 @@ class Node:
         """Handle the start of the run."""
 
     def on_restart(self) -> None:
-        """Handle a restart after a crash. The node is a new object. By default, it calls
-        `on_start`. That of `Acceptor` and `Leader` does not.
+        """Handle a restart after a crash, on a new node object. Calls `on_start` by default, except
+        in `Acceptor` and `Leader`.
         """
         self.on_start()
 
@@ -169,21 +169,21 @@ class Node:
         refuse(AssertionError(text))
 
     def on_request(self, request: Request) -> None:
-        """Handle a request of a client, with `reply`, `redirect`, or later, or not at all."""
+        """Handle a client request: `reply` or `redirect` now or later, or ignore it."""
         text = f"{self.name} does not expect requests, got {request}"
         refuse(AssertionError(text))
 
     def on_timer(self, timer: Any) -> None:  # noqa: ANN401
-        """Handle a timer that has fired; `timer` is the name that `set_timer` got."""
+        """Handle an expired timer; `timer` is the name passed to `set_timer`."""
         text = f"{self.name} does not expect timers, got {timer}"
         refuse(AssertionError(text))
 
     def on_resume(self) -> None:
-        """Handle the end of a time in which the node was failed or paused."""
+        """Handle resuming after a `fail` or `pause` fault."""
 
     def on_connection_reset(self, peer: str) -> None:
-        """Handle the end of a connection, with `transport = "ordered"`. The last messages to and
-        from the peer, which may be a client, may be lost.
+        """Handle a closed connection (`transport = "ordered"` only). The latest messages to and
+        from the peer, which can be a client, may have been lost.
         """
 
     def send(self, to: str | Iterable[str], message: Any, waits: bool = True) -> None:  # noqa: ANN401, FBT001, FBT002 - a keyword-only parameter costs time for each message
@@ -194,7 +194,7 @@ class Node:
             cast("FullHost", self.host).send(to, message, waits=waits)
 
     def reply(self, request: Request, result: Any = None, *, waits: bool = True) -> None:  # noqa: ANN401
-        """Answer a request. Any node may do so that has it."""
+        """Respond to a request. Any node that holds the request may reply."""
         if waits is True:
             cast("FullHost", self.host).reply(request, result)
         else:
@@ -208,9 +208,9 @@ class Node:
             cast("FullHost", self.host).redirect(request, node, waits=waits)
 
     def receive(self, *types: type, timeout: float | None = None) -> Receive:
-        """Wait in `run` or a process for a message or request, perhaps only of some classes:
-        `sender, message = yield self.receive()`, or `await`. After `timeout` seconds, both are
-        None. It combines with the events of `env`.
+        """Wait in `run` or a process for a message or request, optionally of the given classes:
+        `sender, message = yield self.receive()`, or `await`. Both are None if `timeout` seconds
+        pass first. It combines with the events of `env`.
         """
         receive: Receive = _new_tuple(Receive, (types, timeout))
         receive.node = self
@@ -223,11 +223,11 @@ class Node:
         return cast("FullHost", self.host).start_process(steps, name)
 
     def interrupt_process(self, name: str, cause: object = None) -> None:
-        """Raise `simpy.Interrupt` in a process, if it still runs."""
+        """Raise `simpy.Interrupt` in a process, if it is still running."""
         cast("FullHost", self.host).interrupt_process(name, cause)
 
     def sleep(self, after: float, up_to: float | None = None) -> Sleep:
-        """Return what a process yields or awaits to wait for a time: see `set_timer`."""
+        """Return a delay for a process to yield or await. For the arguments, see `set_timer`."""
         sleep: Sleep = _new_tuple(Sleep, (after, up_to))
         sleep.node = self
         env = getattr(getattr(self, "host", None), "node_env", None)
@@ -236,8 +236,8 @@ class Node:
         return sleep
 
     def set_timer(self, name: Any, after: float, up_to: float | None = None) -> None:  # noqa: ANN401
-        """Start a timer that fires once, after a time in seconds; with `up_to`, after one that is
-        drawn from this range. Setting a timer again replaces it.
+        """Start a one-shot timer that fires in `after` seconds, or at a random time between `after`
+        and `up_to`. Setting a timer again replaces it.
         """
         try:
             low_us = round(after * 1_000_000)
@@ -255,9 +255,9 @@ class Node:
         *,
         is_steady: bool = False,
     ) -> None:
-        """Start a timer as `set_timer` does, in microseconds, both ends of the range included.
+        """Like `set_timer`, but in microseconds. The range is inclusive.
 
-        A jump of the node's clock moves timers, except steady ones.
+        Clock jumps affect the timer unless `is_steady` is true.
         """
         high_us = low_us if high_us is None else high_us
         try:
@@ -271,11 +271,11 @@ class Node:
             refuse(error.with_traceback(None))
 
     def cancel_timer(self, timer: Any) -> None:  # noqa: ANN401
-        """Stop a timer, if it runs."""
+        """Cancel a timer, if it is pending."""
         self.host.cancel_timer(timer)
 
     def emit(self, event: Any) -> None:  # noqa: ANN401
-        """Add an event of the protocol's own to the trace."""
+        """Add a custom event to the trace."""
         self.host.emit(event)
 
     def trace(self, kind: type, *fields: Any, waits: bool = False) -> None:  # noqa: ANN401
@@ -290,18 +290,18 @@ class Node:
         value: Any,  # noqa: ANN401
         log: str | tuple[Any, ...] | None = None,
     ) -> None:
-        """Report what this node knows to be decided at an index of the log. All nodes have to agree
-        on that value, which is not None. `log` names one of several logs.
+        """Report the value decided at a log index. All nodes must agree on this value, which cannot
+        be None. Use `log` to distinguish several logs.
         """
         self.host.learned(index if log is None else (log, index), value)
 
     def believes(self, leader: str | None) -> None:
-        """Report whom this node takes for the leader; None if it knows of none."""
+        """Report which node this one believes is the leader, or None if unknown."""
         self.host.believes(leader)
 
     @gives_way
     def begins_recovery(self) -> None:
-        """Report that this node runs, but cannot take part yet. It counts as down until
+        """Report that this node is running but cannot participate yet. It is treated as down until
         `ends_recovery` or a crash.
         """
         cast("FullHost", self.host).set_recovering(is_recovering=True)
@@ -313,24 +313,24 @@ class Node:
 
     @gives_way
     def reached(self, name: str) -> None:
-        """Mark that the run has come here. `fuzz` counts the schedules that do."""
+        """Record a coverage mark. `fuzz` counts the schedules that reach it."""
         cast("FullHost", self.host).reached(name)
 
     @gives_way
     def chance(self, name: str, probability: float) -> bool:
-        """Return whether to take a rare path: true with this probability in the run of a seed, and
-        false by default.
+        """Return true with the given probability, to trigger a rare code path. The default schedule
+        always returns false.
         """
         return cast("FullHost", self.host).chance(name, probability)
 
     @property
     def now(self) -> float:
-        """The time in seconds, on a clock of this node that never goes back. It goes on during a
-        crash. Each node has its own.
+        """The time in seconds on this node's own monotonic clock, which keeps running while the
+        node is down.
         """
         return self.host.now_us() / 1_000_000
 
     @cached_property
     def random(self) -> Random:
-        """Random numbers, which the seed of the run decides."""
+        """A random number generator derived from the run's seed."""
         return Random(self.host.random_seed())  # noqa: S311 - it has to be reproducible

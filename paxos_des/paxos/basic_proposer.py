@@ -24,7 +24,7 @@ MISSED_SLOTS_MAX = 3
 
 
 class SlotPhase1(msgspec.Struct):
-    """Waits for promises to `ballot`, kept by sender: promises are lost, late and repeated."""
+    """Collects promises for `ballot` by sender, since they can be lost, late or duplicated."""
 
     ballot: Ballot
     promises: dict[NodeId, tuple[Vote, ...]] = {}
@@ -50,10 +50,10 @@ class Proposal(msgspec.Struct):
 class BasicProposer(Proposer):
     """Proposes each command in the next slot at once, under a ballot of its own.
 
-    If nodes may crash, a new primary first asks which slots are in use, by phase 1 for all slots.
-    Otherwise a value that was chosen in a slot of which no running leader has heard would stay
-    unknown. It fills these slots like other gaps. A primary that turns out to have missed many
-    slots asks, too: else its next command would try each of them in turn.
+    If nodes can crash, a new primary first runs phase 1 for all slots to discover which are in use,
+    and fills them like any other gap. Otherwise, a value chosen in a slot that no running leader
+    has heard of would stay unknown. A primary that finds it has missed many slots does the same, so
+    that its next command need not try each one in turn.
     """
 
     def __init__(self, leader: "Leader") -> None:

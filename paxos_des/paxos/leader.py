@@ -72,7 +72,7 @@ NOOPS_MAX = 10_000
 
 
 class Leader(Node):
-    """One leader: its learner, its proposer, and the clients that wait for its answers.
+    """A proposer and learner that serves client requests.
 
     `learner=`, `per_slot=`, `stable=` and `lease=` replace internal parts, as the mutants do.
     """
@@ -231,7 +231,7 @@ class Leader(Node):
     # Who is primary.
 
     def follow(self, primary: NodeId | None) -> None:
-        """Take a leader for the primary, or none, and start or stop proposing."""
+        """Recognise the given leader (or None) as primary, and start or stop proposing."""
         self.trace(PrimaryEvent, primary)
         was_primary, self.is_primary = self.is_primary, primary == self.name
         self.primary = primary
@@ -415,8 +415,8 @@ class Leader(Node):
     # Learning.
 
     def learn(self, slot: Slot, value: Value, sender: NodeId | None = None) -> None:
-        """Take a value for chosen in a slot, without counting votes. `sender` is the node that has
-        told so, if any. Nothing happens if the slot is learned already.
+        """Record a value as chosen without counting votes. `sender` is the node that reported it,
+        if any. Does nothing if the slot is already learned.
         """
         self.saw_slot(slot)
         self._learn_from_peer(sender, [(slot, value)])

@@ -43,11 +43,11 @@ def safe_value(votes: Iterable[Vote]) -> Value | None:
 
 
 class BallotGenerator:
-    """Makes one leader's ballots; none is made twice, in all lives of the leader.
+    """Generates a leader's ballots, never reusing one, even across restarts.
 
-    One counter serves all slots, as in 2009. It jumps past every ballot that refused one of ours.
-    Rounds are reserved in blocks, so that one write serves many ballots. A leader that restarts
-    begins above all reserved rounds, used or not.
+    One counter serves all slots, and skips past any ballot that preempts this leader. Rounds are
+    reserved in blocks, so one disk write covers many ballots. A restarted leader begins above all
+    reserved rounds, whether or not they were used.
     """
 
     def __init__(self, leader: "Leader") -> None:

@@ -26,7 +26,7 @@ BACKOFF = Timer("back-off")
 
 
 class Phase2(msgspec.Struct):
-    """May ask for votes in `ballot`, in any slot."""
+    """The state in which a proposer may request votes in `ballot` for any slot."""
 
     ballot: Ballot
     in_flight: dict[Slot, Value] = {}

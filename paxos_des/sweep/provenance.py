@@ -31,7 +31,7 @@ Up to version 6, the numbers of a run are wrong if a client is down.
 
 
 def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
-    """Return how a table was made; nothing if it does not say so.
+    """Return a record of how a table was produced, which is empty if the table has none.
 
     The keys are `version`, `python`, `format_version`, `scenario` (its `to_dict()`), `points` (the
     varied `columns` of each, its `changes` of the scenario, and its `group_sizes`), `seed` (the

@@ -53,8 +53,8 @@ _ERROR = "error of shrinking"
 class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
     """A run violates a safety check.
 
-    The failure is shrunk and saved when the message is read for the first time, but not while
-    Hypothesis tries examples that it does not show. A pickled copy keeps the message and the
+    The failure is shrunk and saved when the message is first read, except for Hypothesis's
+    intermediate examples. A pickled copy keeps the message and the
     violation, but its `run` and `failure` are None.
     """
 
@@ -147,8 +147,8 @@ def assert_safe(run: Run) -> None:
     An `unknown` run passes, unless it has a `gap`. `liveness`, `something-chosen` and the functions
     of `Node.eventually` are not checked, as a schedule may prevent all progress.
 
-    The error has the text of `Run.explain`, and the command that replays it. The run of a seed is
-    shrunk first. Without pytest, the failure is saved in a temporary folder.
+    The error contains `Run.explain` and a replay command. A seeded run is shrunk first. Outside
+    pytest, the failure is saved in a temporary directory.
     """
     __tracebackhide__ = True  # pytest shows the line of the test
     _require_run(run)
@@ -168,10 +168,10 @@ def assert_safe(run: Run) -> None:
 def assert_histories_agree(run: Run) -> None:
     """Raise an error if two leaders have learned different values for a slot, or a node raised.
 
-    A slot that a leader has not learned does not count. What leaders learned before a crash does.
-    The error is that of `assert_safe`.
+    Unlearned slots are ignored, but values learned before a crash are included. It raises the same
+    error as `assert_safe`.
 
-    If a violation of another check may have ended the run, it is repeated with `agreement` alone.
+    If a different check may have ended the run early, it is rerun with only `agreement`.
     """
     __tracebackhide__ = True
     _require_run(run)

@@ -31,8 +31,8 @@ from paxos_des.testing.property_hooks import property_hooks_of
 class LiveCluster:
     """A simulated cluster with its checks. Time passes only in `advance`.
 
-    Only a violation ends it: later calls do nothing. Without a seed, all choices have their default
-    answers. `checks` names the checks, as in `simulate`.
+    It runs until a violation, after which calls do nothing. Without a seed, all choices take their
+    defaults. `checks` works as in `simulate`.
     """
 
     @untimed()
@@ -71,9 +71,9 @@ class LiveCluster:
 
     @property
     def leader_histories(self) -> dict[NodeId, tuple[Value, ...]]:
-        """The requests that each leader has learned, from slot 0 up to the first slot that it
-        lacks; so none if your log starts at 1. Crashes and snapshots remove nothing. In Paxos,
-        no-ops and repeated requests are left out.
+        """The requests that each leader has learned, from slot 0 to its first gap (so empty if your
+        log starts at 1). Crashes and snapshots remove nothing. For Paxos, no-ops and duplicates are
+        omitted.
         """
         histories, hooks = {}, property_hooks_of(self.scenario.definition)
         for name, learned in self._learned.items():
@@ -83,7 +83,7 @@ class LiveCluster:
 
     @property
     def logs(self) -> Logs:
-        """What was learned in logs with names: see `Run.logs`."""
+        """Values learned in named logs: see `Run.logs`."""
         return logs_of(self._learned, self.scenario.leader_names)
 
     @property
@@ -96,8 +96,8 @@ class LiveCluster:
 
     @untimed()
     def judge(self) -> tuple[Violation, ...]:
-        """Return the violations as if the run ended now, also those of `linearizability`, the
-        invariants and `eventually`. For `liveness` and `Check.finish`, use `to_run`.
+        """Return the violations as if the run ended now, including `linearizability`, invariants
+        and `eventually`. For `liveness` and `Check.finish`, use `to_run`.
         """
         if not self._is_busy:
             self._simulation.check_invariants()
@@ -107,10 +107,9 @@ class LiveCluster:
 
     @untimed()
     def to_run(self) -> Run:
-        """Repeat everything in an ordinary run, with the same events. It ends after the current
-        microsecond; with a nemesis, a `liveness_deadline` or a protocol of one's own, at the
-        horizon of the scenario, if that is later. But it ends now if `judge` has found an invariant
-        of such a protocol violated.
+        """Replay the same events as an ordinary run, ending after the current microsecond. With a
+        nemesis, a `liveness_deadline` or a custom protocol, it continues to the scenario's horizon,
+        unless `judge` found one of the custom protocol's invariants violated.
         """
         scenario, end_us = self.scenario, self.now_us + 1
         is_own = any(one.runtime.has_made_node for one in self.cluster.machines.values())
@@ -150,7 +149,7 @@ class LiveCluster:
                 self._injector.apply(found)
 
     def request(self, client: NodeId, operation: None = None) -> None:
-        """Let a client send the next request of the scenario's workload. `operation` is refused."""
+        """Have a client send the next request in the workload. `operation` is not supported."""
         if operation is not None:  # as in version 0.1.0
             message = "request takes only the client: the scenario's `operations` say what it asks"
             raise InputError(message)

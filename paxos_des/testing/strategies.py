@@ -84,15 +84,15 @@ def runs(
     checks: Collection[str] = CHECKS,
     **keys: object,
 ) -> st.SearchStrategy[Run]:
-    """Return a strategy for runs of a scenario, or of drawn ones: `@given(runs(scenarios()))`.
+    """Return a strategy for runs of a fixed or generated scenario: `@given(runs(scenarios()))`.
 
-    A run goes on after a violation, until histories disagree or a node raises an exception. Such an
-    exception fails the test, unless the test reads `verdict`, `violations` or `first_violation`.
-    Keywords without a scenario go to `scenarios`. Without any argument, this is the function of
-    version 0.1.0, which draws other objects.
+    A run continues past violations until histories disagree or a node raises an exception. Such an
+    exception fails the test, unless the test reads `verdict`, `violations` or `first_violation`. If
+    you omit the scenario, keywords are passed to `scenarios`. With no arguments, it keeps its 0.1.0
+    behaviour and generates a different type.
 
-    Each example is the outcome of a short search as by `fuzz`: a run that violates a check, or else
-    the run of a random seed. `checks` names the checks, as in `simulate`.
+    Each example comes from a short `fuzz`-like search: a failing run if one is found, and otherwise
+    a random run. `checks` works as in `simulate`.
     """
     checks = names_of_checks(checks)
     if (scenario is None and not keys and checks == CHECKS) or "max_interventions" in keys:

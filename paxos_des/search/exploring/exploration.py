@@ -45,7 +45,7 @@ class Exploration:
     Attributes
     ----------
     verdict
-        "ok" only if the search is complete and had something to judge.
+        "ok" only if the search completed and had something to check.
     complete
         Whether all schedules of the scope were covered.
     states
@@ -55,8 +55,8 @@ class Exploration:
     reason
         A sentence that explains the verdict.
     histories
-        Each outcome that a schedule has at some time: what each node has learned, by slot. In a
-        log with a name, that is `(log, index)`.
+        Every reachable combination of the nodes' learned values, by slot. Slots in a named log are
+        `(log, index)` pairs.
     steps
         The events that lead to the violation.
     failure
@@ -94,17 +94,17 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     Parameters
     ----------
     crashes, timeouts, duplicates
-        How many of each a schedule may have.
+        The maximum number of each per schedule.
     requests
-        By default those of the scenario, or two if it has more than four.
+        Defaults to the scenario's request count, or two if that exceeds four.
     crashing
         A pattern for the nodes that may crash, such as `acceptor-*`.
     full
-        Visit also the states that reductions leave out. The verdict is the same.
+        Disable state-space reductions. The verdict is the same.
     max_seconds, max_memory_mib
         CPU time and peak memory at which the search ends with the verdict "unknown".
     on_progress
-        Called now and then with the number of states.
+        Called periodically with the number of states visited.
 
     Raises
     ------
