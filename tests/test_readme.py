@@ -8,6 +8,18 @@ from pages import CONFTEST, README, ROOT, assert_current, blocks, follow, type_a
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
 pytest_plugins = ["pytester"]
+LONGER_SEARCH = "paxos-des fuzz my_acceptor.py --max-failures 2 --jobs 1 --out found"
+REPAIRED_ACCEPTOR = """\
+from paxos_des.paxos import Accept, Acceptor, Promised
+
+
+class MyAcceptor(Acceptor):
+    def on_message(self, sender, message):
+        if isinstance(message, Accept) and message.ballot > self.promised_ballot:
+            self.promised_ballot = message.ballot
+            self.storage["promised"] = Promised(message.ballot, from_slot=0)
+        super().on_message(sender, message)
+"""
 
 
 def test_its_make_targets_exist() -> None:
@@ -42,6 +54,9 @@ def test_a_reader_who_follows_it_sees_what_it_shows_and_says(tmp_path, pytestcon
 
     assert (tmp_path / "failed-acceptors.png").is_file()
     assert list(tmp_path.glob("found/promises-*.html"))
+    type_all(f"```console\n$ {LONGER_SEARCH}\n```\n", tmp_path)
     assert list(tmp_path.glob("found/durability-*.json"))
+
+    (tmp_path / "my_acceptor.py").write_text(REPAIRED_ACCEPTOR, encoding="utf-8")
     after_the_repair = type_all("```console\n$ pytest -q found\n```\n", tmp_path)
     assert [one.code for one in after_the_repair] == [0, 0]
