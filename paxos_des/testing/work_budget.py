@@ -18,7 +18,7 @@ SHRINKING_MIN_S = 2.0
 SHORT_RUN_EVENTS = 5_000
 """Runs up to this length are cheap enough to be saved and explained in any case."""
 SAVED_OVERRIDES_MAX = 50_000
-"""Each lost, duplicated or reordered message adds one, and a failure file has a size limit."""
+"""Each lost or duplicated message adds one, and a failure file has a size limit."""
 
 
 class Stage(NamedTuple):

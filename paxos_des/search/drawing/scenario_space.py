@@ -128,8 +128,7 @@ def common_space(
     nemeses += [{**one, "leaves": ["crash", "isolated", "mute"]} for one in nemeses[::2]]
     faulty = values_of("nemesis", ("none", *nemeses))
     # Queues add to the delay of a message, so they must drain quickly if there is a deadline.
-    service_us = delay_us / _QUEUE_LENGTH if deadline_us else delay_us
-    cost = duration(service_us / 100)
+    cost = duration(delay_us / 100 / (_QUEUE_LENGTH if deadline_us else 1))
     # Messages can have any size, so a bandwidth can break any bound on their delay.
     is_timed = deadline_us or not fixed.keys().isdisjoint(("delay", "latency_matrix", "links"))
     rate = {} if is_timed else {"bandwidth": f"{max(1, _MESSAGE_BITS * 10**8 // delay_us)}bit/s"}
@@ -154,7 +153,7 @@ def common_space(
         "transport": values_of("transport", (*["datagram"] * 5, "ordered")),
         "transport retry": Aspect([{"transport_retry": duration(2 * delay_us)}]),
         "processors": Aspect([{}, {}, rate, {"receive_cost": cost, "send_cost": cost}]),
-        "pump wait": Aspect([{"pump_wait": duration(service_us * 0.2)}]),
+        "pump wait": Aspect([{"pump_wait": duration(delay_us * 0.2)}]),
         "fsync": values_of("fsync", ("0us", f"uniform 1us {duration(delay_us / 2)}")),
         "nemesis": _with_failed_node(faulty, fixed, group, until_us),
         "state machine": Aspect([{}], [
