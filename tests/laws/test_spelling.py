@@ -296,6 +296,23 @@ class Back(Node):
         yield self.receive(spellings.Hello)
 
 
+class Listener(Node):
+    def run(self):
+        while True:
+            yield self.receive()
+
+
+@pytest.mark.parametrize("protocol", [Back, Listener, {"front": Listener, "back": Back}])
+def test_a_protocol_that_serves_no_client_is_advised_to_run_without_requests(protocol):
+    scenario = Scenario(protocol=protocol, requests=1, horizon="1s")
+
+    (sentence,) = run_and_warnings(scenario)[1]
+    run, said = run_and_warnings(scenario.replace(requests=0))
+
+    assert sentence.endswith("(set requests=0)")
+    assert (run.ok, said) == (True, [])
+
+
 def test_a_group_that_is_asked_in_vain_gets_advice_that_works():
     scenario = Scenario(protocol={"front": Front, "back": Back}, requests=6)
 

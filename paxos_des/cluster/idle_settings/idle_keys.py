@@ -14,11 +14,13 @@ from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.inbox import is_written
 from paxos_des.node.runtime.own_methods import (
+    calls,
     eventually_of,
     ignores_requests,
     is_list_of_names,
     must_reach_of,
     place_of_use,
+    serves_requests,
     uses_env,
 )
 from paxos_des.program_hooks import program_hooks
@@ -104,6 +106,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _doubts_about_declarations(it)
     yield from _doubts_about_models(it)
     yield from _doubts_about_calls(it)
+    yield from _doubts_about_requests(it)
     yield from _doubts_about_eventually(it) if it.definition.declared.eventually else ()
     if not it.definition.kinds and it.has_user_code:
         why = "a function makes the node (give the protocol its class instead)"
@@ -206,7 +209,15 @@ def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
         ):
             why = "it has no on_message, and none of its processes has called receive"
             yield Doubt(f"a message to {kind.__name__}", why, partial(_reads_its_inbox, kind))
+
+
+def _doubts_about_requests(it: Scenario) -> Iterator[Doubt]:
     kinds = it.definition.kinds
+    may_serve = (serves_requests(kind) or calls(kind, "reply") for kind in kinds.values())
+    if kinds and it.requests and it.groups_asked and not any(may_serve):
+        why = "no node handles Request or calls reply (set requests=0)"
+        yield Doubt("a request", why, rest=" beyond leaving its client stuck")
+        return
     deaf = [one for one in it.groups_asked if one in kinds and ignores_requests(kinds[one])]
     others = ",".join(group for group in it.groups_asked if group not in deaf)
     for group in deaf if others and it.requests else ():

@@ -142,11 +142,12 @@ def groups_receiving_requests(kinds: Mapping[str, type[Node]]) -> tuple[str, ...
 @code_cache(maxsize=256)
 def decides_without_clients(kinds: tuple[type[Node], ...]) -> bool:
     """Return whether a protocol reports decisions, and has no code that serves requests."""
-    for kind in kinds:
-        has_handler = kind.on_request is not Node.on_request
-        if has_handler or _takes_requests(kind) or _may_reply_to_requests(kind):
-            return False
-    return any(calls(kind, "learned") for kind in kinds)
+    return not any(map(serves_requests, kinds)) and any(calls(kind, "learned") for kind in kinds)
+
+
+def serves_requests(kind: type[Node]) -> bool:
+    has_handler = kind.on_request is not Node.on_request
+    return has_handler or _takes_requests(kind) or _may_reply_to_requests(kind)
 
 
 def _may_receive_in_process(kind: type) -> bool:
