@@ -44,14 +44,14 @@ def highlight(line: str) -> Iterator[tuple[str, Style]]:
     yield line[position:], ""
 
 
-def wrap_line(line: str, width: int, *, has_colour: bool = False) -> list[str]:
+def wrap_line(line: str, width: int, *, has_colour: bool = False, indent_min: int = 0) -> list[str]:
     """Wrap a line with a hanging indent, and optionally add ANSI colours."""
     if label := _LABEL.match(line):
         indent = label.end() + (_HANGING_INDENT if label["time"] else 0)
     else:
         indent = len(line) - len(line.lstrip())
         indent += _HANGING_INDENT if indent else 0
-    indent = min(indent, width // 2)
+    indent = min(max(indent, indent_min), width // 2)
     lines = []
     for start, end in _line_ranges(line, width, indent):
         text = _coloured(line, start, end) if has_colour else line[start:end]

@@ -155,5 +155,5 @@ def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:
 
 def wrapped(text: str, width: int = COLUMNS, most: int = 3) -> list[str]:
     """Return the first lines of a text."""
-    lines = wrap_line(printable(text), width)
+    lines = wrap_line(printable(text), width, indent_min=2)
     return lines if len(lines) <= most else [*lines[: most - 1], f"{lines[most - 1]} …"]
