@@ -161,7 +161,7 @@ TO_ITSELF = LinkConfig(Constant(1))
 class Cluster:
     """A scenario's machines, links and faults, in their own SimPy environment.
 
-    See [The cluster in SimPy](simpy.md).
+    See [SimPy environments](simpy.md).
 
     Attributes
     ----------

@@ -127,7 +127,7 @@ def process_frames(node: Node) -> dict[FrameType, str]:
     inbox, started = node.host.inbox, node.host.platform.processes.steps
     processes = [("run", inbox and inbox.run), *started.items()]
     if env := node.host.platform.processes.node_env:
-        processes += [(info.name, info.steps) for info in env.processes.alive.values()]
+        processes += [(info.name, info.steps) for info in env.process_table.alive.values()]
     for process, steps in processes:
         name = ""
         for frame in frames_of(steps):

@@ -168,7 +168,7 @@ class Processes:
             expected = "a generator or a coroutine, such as self.tick()"
             refuse(TypeError(mismatch("start_process", expected, short_repr(steps))))
         self._started += 1
-        adopted = self.node_env.processes.adopted if self.node_env else ()
+        adopted = self.node_env.process_table.adopted if self.node_env else ()
         if name is None:
             is_taken = steps.__name__ in self.others or steps.__name__ in adopted
             name = f"{steps.__name__}-{self._started}" if is_taken else steps.__name__
@@ -192,8 +192,8 @@ class Processes:
         except TypeError as error:
             refuse_failed(error, "interrupt_process", "the name of a process", name)
         env = self.node_env
-        if env is not None and name in env.processes.adopted:
-            env.processes.interrupt_now(env.processes.adopted[name], cause)
+        if env is not None and name in env.process_table.adopted:
+            env.process_table.interrupt_now(env.process_table.adopted[name], cause)
         elif process is not None:
             process.interrupt_now(cause)
 

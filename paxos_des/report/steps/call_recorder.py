@@ -290,7 +290,7 @@ class _Listed:
         self.end_line(None, None)
         recorder.states.note_step(call.node)
         if env := self.machine.processes.node_env:
-            call.resumed = tuple(dict.fromkeys(env.processes.resumed))
+            call.resumed = tuple(dict.fromkeys(env.process_table.resumed))
         if inbox and call.crash_us == inf:
             watcher = recorder._inboxes.get(call.node)
             if watcher is None or watcher.inbox is not inbox:

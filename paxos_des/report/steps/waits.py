@@ -69,7 +69,7 @@ class InboxWatcher:
                 name = "run" if timer == TIMEOUT else str(timer.name).removesuffix(" (process)")
                 yield name, self._processes.steps.get(name, self.inbox.run), entry, entry[0]
         if env := self._processes.node_env:
-            for process, info in env.processes.alive.items():
+            for process, info in env.process_table.alive.items():
                 yield info.name, info.steps, process.target, process.target
 
 

@@ -49,7 +49,7 @@ class NodeEnvironment(simpy.Environment):
         self._now_us = 0
         self._is_closed = False
         self.current_callbacks: list[Any] = []  # of the event that is being processed
-        self.processes = EnvProcesses(self)
+        self.process_table = EnvProcesses(self)
         self.receives = Receives(runtime, self._process_event)
         self._timeouts = Timeouts(machine)
         self._is_finishing_step = False
@@ -64,8 +64,8 @@ class NodeEnvironment(simpy.Environment):
     def active_process(self) -> Process | None:
         if self._runtime.has_started and not self._is_closed:
             plain = self._machine.processes.running_plain()
-            if plain is not None and plain[0] not in self.processes.adopted:
-                return self.processes.reserve(*plain)
+            if plain is not None and plain[0] not in self.process_table.adopted:
+                return self.process_table.reserve(*plain)
         return self._active_proc
 
     def schedule(self, event: Event, priority: EventPriority = NORMAL, delay: float = 0) -> None:
@@ -80,7 +80,7 @@ class NodeEnvironment(simpy.Environment):
                 self._delay(event, priority, delay_us, delay_us)
             return
         if type(event) is Initialize:
-            self.processes.add(event.callbacks[0].__self__)  # type: ignore[attr-defined] # `_resume`
+            self.process_table.add(event.callbacks[0].__self__)  # type: ignore[attr-defined] # `_resume`
         elif not getattr(event, "_ok", True) and not event.defused:
             _inspect_failure(event)
         heappush(self._queue, (self._now, priority, next(self._eid), event))
@@ -119,11 +119,11 @@ class NodeEnvironment(simpy.Environment):
     def on_sleep(self, sleep: Sleep) -> None:
         """Start a new `sleep` immediately, like a timeout, if it belongs to `env.process`."""
         process = self._active_proc and self.active_process
-        if process is not None and not self.processes.alive[process].is_adopted:
+        if process is not None and not self.process_table.alive[process].is_adopted:
             self.bind(sleep)
 
     def adopt(self, name: str, steps: object, yielded: object) -> bool:
-        return self.processes.adopt(name, steps, yielded)
+        return self.process_table.adopt(name, steps, yielded)
 
     def _delay(self, event: Event, priority: EventPriority, low_us: int, high_us: int) -> None:
         roster, now_us = self._runtime.roster, self._now_us
@@ -144,7 +144,7 @@ class NodeEnvironment(simpy.Environment):
         """
         now_us = self._now_us = self._machine.now_us()
         self._now = now_us / SECOND_US
-        self.processes.resumed.clear()
+        self.process_table.resumed.clear()
         if type(item) is not Timer and now_us < self._timeouts.idle_until_us:
             return False
         fired = self._timeouts.by_timer.get(item) if type(item) is Timer else None
@@ -155,10 +155,10 @@ class NodeEnvironment(simpy.Environment):
     def finish_step(self) -> None:
         """Process all events that are due, and then update the node's inbox and timers."""
         runtime, inbox = self._runtime, self._runtime.inbox
-        if inbox is None and self.processes.alive and runtime.lacks_handler:
+        if inbox is None and self.process_table.alive and runtime.lacks_handler:
             runtime.open_inbox()  # messages may arrive before the first `receive`
         receives = self.receives
-        if self._queue or self.processes.reserved or (receives.new and not receives.listen()):
+        if self._queue or self.process_table.reserved or (receives.new and not receives.listen()):
             self._is_finishing_step = True
             try:
                 self._process_due_events()
@@ -192,13 +192,13 @@ class NodeEnvironment(simpy.Environment):
         self._now, self._is_closed = self.now, True
         self._queue.clear()
         self.receives.new.clear()
-        return [info.steps for info in self.processes.alive.values()]
+        return [info.steps for info in self.process_table.alive.values()]
 
     def _process_due_events(self) -> None:
         queue, receives = self._queue, self.receives
         for _ in range(EVENTS_MAX):
-            if self.processes.reserved:
-                self.processes.end_reserved()
+            if self.process_table.reserved:
+                self.process_table.end_reserved()
             if not queue:
                 if not receives.new or receives.listen():
                     return
