@@ -9,6 +9,7 @@ import pytest
 from shell import in_process
 
 from paxos_des import Node, Program, Scenario, simulate
+from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.sim.describe import format_duration
 
 
@@ -137,3 +138,22 @@ def test_a_saved_trace_gives_the_same_message(protocol, named, tmp_path):
     assert run.first_violation.message in [
         one["message"] for one in json.loads(printed)["violations"]
     ]
+
+
+def test_states_from_before_a_restart_are_no_cycle():
+    detector = LivelockDetector()
+    for time_us in range(10):
+        detector.add("same", time_us)
+    assert "The state repeats" in detector.describe(0, 10, 10)
+
+    detector.restart()
+
+    assert "The state repeats" not in detector.describe(0, 10, 10)
+
+
+def test_a_cycle_needs_three_rounds():
+    for states, is_cycle in (("abcc", False), ("accc", True)):
+        detector = LivelockDetector()
+        for time_us, state in enumerate(states):
+            detector.add(state, time_us)
+        assert ("The state repeats" in detector.describe(0, 3, 3)) == is_cycle

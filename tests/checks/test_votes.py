@@ -1,9 +1,9 @@
 """The checks of voted values see every new value, even after one is chosen in the slot."""
 
-from checks.story import HIGH, LOW, Story, command
-
 from paxos_des.names import acceptor_name
+from paxos_des.paxos.records import Promised
 from paxos_des.paxos.types import Ballot, Command, Value
+from tests.checks.story import HIGH, LOW, Story
 
 X, Y = command(0), command(1)
 ONE, TRUE = Command("client-0", 0, ("put", "x", 1)), Command("client-0", 0, ("put", "x", True))
@@ -46,3 +46,13 @@ def test_true_is_another_value_than_1_though_they_are_equal_in_python() -> None:
     ones: Votes = [(0, LOW, ONE), (1, LOW, ONE), (2, LOW, ONE)]
 
     assert "ballots" in violated([*ones, (3, LOW, TRUE)], ONE)
+
+
+def test_a_lowered_promise_names_its_first_slot():
+    story = Story()
+    for ballot in (HIGH, LOW):
+        story.trace.add_write(
+            0, "acceptor-0", (("promised", None, Promised(ballot, from_slot=4), False),)
+        )
+
+    assert story.message("promises").startswith("all slots from 4 on")

@@ -170,3 +170,11 @@ def test_a_default_seed_draws_the_times_of_that_seed_and_no_loss() -> None:
     assert drawn.schedule == ()  # it is the same run if each choice is made singly
     with pytest.warns(UntestedWarning, match="default_seed has no effect: the run has a seed"):
         simulate(calm.replace(default_seed=7), seed=1)
+
+
+def test_a_schedule_tells_each_node_where_it_stalls():
+    stall = Choice(ChoiceKey("system", ("node-0",), '{"system":"stall","of":"a.py:3"}', 1), 5)
+    source = ChoiceSource(None, (stall,))
+
+    assert source.stalling_lines("node-0", ["a.py:3", "a.py:4"]) == ["a.py:3"]
+    assert source.stalling_lines("node-1", ["a.py:3", "a.py:4"]) == []
