@@ -116,7 +116,7 @@ def _file_of(kind: type) -> Path | None:
     return None
 
 
-class Origin(NamedTuple):
+class NameOrigin(NamedTuple):
     """What the name of a protocol meant when a scenario got it."""
 
     directory: str
@@ -124,7 +124,7 @@ class Origin(NamedTuple):
     given: Kinds  # by name: the classes that were passed as objects
 
     @classmethod
-    def of(cls, protocol: str) -> "Origin | None":
+    def of(cls, protocol: str) -> "NameOrigin | None":
         if not (names := class_names(protocol)):
             return None
         given = {name: _KINDS[name] for name in names.values() if name in _KINDS}

@@ -48,7 +48,7 @@ from paxos_des.scenario.keys import (
 )
 from paxos_des.scenario.latency_matrix import nodes_by_region, region_of_nodes
 from paxos_des.scenario.nemesis_config import DRAWN
-from paxos_des.scenario.own_protocol import Origin
+from paxos_des.scenario.own_protocol import NameOrigin
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.definition import ProtocolDefinition, ProtocolSettings
 from paxos_des.scenario.protocol.topology import Names, Topology
@@ -125,7 +125,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     settings: ProtocolSettings = field(default_factory=ProtocolSettings)
     """The values of the keys that the protocol adds."""
-    _origin: ClassVar[Origin | None] = None  # of the instance, but not a field
+    _origin: ClassVar[NameOrigin | None] = None  # of the instance, but not a field
 
     def __init__(self, **keys: object) -> None:
         follow_edits(keys.get("protocol"), sys._getframe(1))
@@ -611,7 +611,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         scenario = self.__class__.__new__(self.__class__)
         vars(scenario).update(self.__getstate__(), _origin=self._origin, **values)
         if self._origin is not None and (name := self._origin.new_name()):
-            vars(scenario).update(protocol=name, _origin=Origin.of(name))
+            vars(scenario).update(protocol=name, _origin=NameOrigin.of(name))
         return scenario
 
     def _follow_code(self) -> None:
@@ -752,7 +752,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         values |= {name: value for name, value in given.items() if name in FIELDS}
         values["given_keys"] |= {name.removesuffix("_us") for name in given}
         if "protocol" in given:
-            values["_origin"] = Origin.of(self.protocol)
+            values["_origin"] = NameOrigin.of(self.protocol)
         self._follow_code()
         protocol = self.definition
         declared, settings = declared_keys(protocol.settings_type), vars(self.settings) | given
