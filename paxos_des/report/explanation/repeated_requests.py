@@ -129,5 +129,5 @@ def _passes_without_retries(run: Run) -> bool:
         again = simulate(
             scenario, seed=run.seed, schedule=run.overrides, checks=("linearizability",)
         )
-        return again.verdict == "ok"
+        return again.first_violation is None and not again.reasons
     return False
