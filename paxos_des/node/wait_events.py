@@ -16,14 +16,14 @@ class _SetByBinding:
     def __set_name__(self, _: type, name: str) -> None:
         self._name = name
 
-    def __get__(self, wait: "Wait | None", _: type) -> object:
+    def __get__(self, wait: "WaitEvent | None", _: type) -> object:
         if wait is None:
             return self
         wait.node.host.open_env().bind(wait)
         return getattr(wait, self._name)
 
 
-class Wait(Event):
+class WaitEvent(Event):
     """An event that is also a named tuple of its arguments."""
 
     _ok = True
@@ -40,7 +40,7 @@ class Wait(Event):
 
     def __eq__(self, other: object) -> bool:
         """Compare by identity in a simulation, as conditions require, and otherwise by value."""
-        if isinstance(other, Wait) and self._is_simulated() and other._is_simulated():
+        if isinstance(other, WaitEvent) and self._is_simulated() and other._is_simulated():
             return self is other
         return super().__eq__(other)
 
@@ -66,7 +66,7 @@ class _SleepArguments(NamedTuple):
     up_to: float | None
 
 
-class Receive(Wait, _ReceiveArguments):
+class Receive(WaitEvent, _ReceiveArguments):
     """What a process waits for: see `Node.receive`."""
 
     expiry: Event | None = None  # implements `timeout` in the node's environment
@@ -81,5 +81,5 @@ class Receive(Wait, _ReceiveArguments):
         self.cancel()
 
 
-class Sleep(Wait, _SleepArguments):
+class Sleep(WaitEvent, _SleepArguments):
     """What a process waits for: see `Node.sleep`."""

@@ -11,7 +11,7 @@ from paxos_des.node.newer_members import gives_way
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Message, Nack, Prepare, Promise
-from paxos_des.paxos.private_names import Alias
+from paxos_des.paxos.private_names import PrivateAlias
 from paxos_des.paxos.proposer import Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
@@ -264,8 +264,8 @@ class BasicProposer(Proposer):
                 self.ask_again(acceptors, voters, Accept(slot, ballot, value))
 
     # A variant may use these names for something else: see `private_names`.
-    _missed_slots = Alias(int)
-    _gaps_below = Alias(int)
+    _missed_slots = PrivateAlias(int)
+    _gaps_below = PrivateAlias(int)
     __count_if_missed = _count_if_missed
     __fill_further = _fill_further
     __discover_again = _discover_again

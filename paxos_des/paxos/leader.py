@@ -52,7 +52,7 @@ from paxos_des.paxos.messages import (
     Standing,
     about_unknown,
 )
-from paxos_des.paxos.private_names import Alias
+from paxos_des.paxos.private_names import PrivateAlias
 from paxos_des.paxos.proposer import BallotGenerator, Proposer, use_up_slots
 from paxos_des.paxos.quorum import Quorums
 from paxos_des.paxos.quorum_check import QuorumChecker
@@ -559,7 +559,7 @@ class Leader(Node):
         self._on_request(Command(*request))
 
     # A variant may use these names for something else: see `private_names`.
-    _unfollowed_senders = Alias(tuple)
-    _awaited_start = Alias(int)
+    _unfollowed_senders = PrivateAlias(tuple)
+    _awaited_start = PrivateAlias(int)
     __lower_primary = _lower_primary
     __complete_reconfiguration = _complete_reconfiguration

@@ -39,7 +39,7 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.paxos.messages import Granted, Prepare, Renew, Reply
-from paxos_des.paxos.private_names import Alias
+from paxos_des.paxos.private_names import PrivateAlias
 from paxos_des.paxos.reconfiguration import change_in
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.replica import Replica
@@ -183,7 +183,7 @@ class Lease:
         self.leader.set_timer_us(RENEW, max(self.held_us // RENEWALS_PER_LEASE, 1))
 
     # A variant may use these names for something else: see `private_names`.
-    _grantors = Alias(Grantors)
+    _grantors = PrivateAlias(Grantors)
     __repeat_prepare = _repeat_prepare
 
 

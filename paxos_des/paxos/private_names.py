@@ -7,7 +7,7 @@ accident. The single-underscore names remain for variants that have copied a bui
 from typing import Any
 
 
-class Alias:
+class PrivateAlias:
     """Declared as `_name`, it stands for the attribute `__name` of the same class.
 
     A variant takes the name over by defining it, by assigning it while the leader is being built,

@@ -14,7 +14,7 @@ from paxos_des.node.newer_members import gives_way
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Nack, Prepare, Promise
-from paxos_des.paxos.private_names import Alias
+from paxos_des.paxos.private_names import PrivateAlias
 from paxos_des.paxos.proposer import BACKOFFS_DOUBLED, Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
@@ -267,8 +267,8 @@ class StableProposer(Proposer):
         self.waiting.extendleft(reversed(commands))
 
     # A variant may use these names for something else: see `private_names`.
-    _refused_for_lease = Alias(Phase1, type(None))
-    _noops_below = Alias(int)
+    _refused_for_lease = PrivateAlias(Phase1, type(None))
+    _noops_below = PrivateAlias(int)
     __is_due_to_lease = _is_due_to_lease
     __end_lease_wait = _end_lease_wait
     __lacks_only_replaced = _lacks_only_replaced

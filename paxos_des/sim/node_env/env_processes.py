@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from simpy import Event, Interrupt, Process
 
 from paxos_des.errors import mismatch, refuse, short_repr
-from paxos_des.node.wait_events import Wait
+from paxos_des.node.wait_events import WaitEvent
 from paxos_des.sim.node_env.name_pool import NamePool
 from paxos_des.sim.node_env.tracebacks import at_yield
 from paxos_des.sim.node_process import Steps, is_running
@@ -69,7 +69,7 @@ class EnvProcesses:
 
     def adopt(self, name: str, steps: object, yielded: object) -> bool:
         """Adopt a plain process if it needs the environment, and return whether it does."""
-        if isinstance(yielded, Wait) and not yielded.is_bound and steps not in self.reserved:
+        if isinstance(yielded, WaitEvent) and not yielded.is_bound and steps not in self.reserved:
             return False
         process = self.adopted[name] = self.reserve(name, steps)
         del self.reserved[steps]
@@ -135,7 +135,7 @@ class EnvProcesses:
         if len(self.resumed) > YIELDS_MAX:
             message = f"{info.name}: expected time to pass, got {YIELDS_MAX:,} waits of 0 s"
             refuse(at_yield(ValueError(message), info.steps))
-        is_wait = isinstance(event, Wait)
+        is_wait = isinstance(event, WaitEvent)
         if is_wait and info.is_adopted and event.is_reusable and event.processed:
             event = event._replace()
         if is_wait and not event.is_bound:

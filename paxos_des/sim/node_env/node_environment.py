@@ -17,7 +17,7 @@ from paxos_des.node import Receive, Sleep
 from paxos_des.node.runtime.mistakes import SHORT_US
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.runtime.timers import Timer
-from paxos_des.node.wait_events import Wait
+from paxos_des.node.wait_events import WaitEvent
 from paxos_des.sim.node_env.env_processes import YIELDS_MAX, EnvProcesses
 from paxos_des.sim.node_env.receives import Receives
 from paxos_des.sim.node_env.timeouts import Delayed, Timeouts
@@ -98,7 +98,7 @@ class NodeEnvironment(simpy.Environment):
 
     # `receive`, `sleep` and plain processes.
 
-    def bind(self, wait: Wait) -> None:
+    def bind(self, wait: WaitEvent) -> None:
         """Turn a `receive` or `sleep` into an event of this environment."""
         wait.env, wait.callbacks, wait.is_bound = self, [], True
         if not self.current_callbacks:

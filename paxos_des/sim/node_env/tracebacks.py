@@ -6,14 +6,14 @@ from traceback import walk_tb
 from types import FrameType, TracebackType
 from typing import Any
 
-from paxos_des.node.wait_events import Wait
+from paxos_des.node.wait_events import WaitEvent
 from paxos_des.support.signals import package_of
 
 
 def frames_of(steps: Any) -> Iterator[FrameType]:  # noqa: ANN401 - a generator or a coroutine
     """Yield the frame of a generator or coroutine, and of those that it waits for."""
     while frame := getattr(steps, "gi_frame", None) or getattr(steps, "cr_frame", None):
-        if frame.f_code is not Wait.__await__.__code__:
+        if frame.f_code is not WaitEvent.__await__.__code__:
             yield frame
         steps = getattr(steps, "gi_yieldfrom", None) or getattr(steps, "cr_await", None)
 
