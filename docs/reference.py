@@ -162,7 +162,8 @@ These checks apply to every run, and to saved traces through `paxos-des check`. 
 
 With Paxos, `in-order-apply` and `linearizability` need a `state_machine`. Without one,
 `exactly-once` checks only [responses](#client-responses). If every response also names its slot,
-`durability` already covers them, and `exactly-once` is listed as `not checked`.
+`durability` checks the responses instead, and `exactly-once` is listed as `not checked`.
+
 `liveness` needs a `liveness_deadline`, and is not checked if the nemesis is unbounded.
 
 The [2009 program](../gallery.md) has additional checks:
@@ -186,9 +187,12 @@ once a quorum has voted for it or a leader has learned it.
 - Reads, failed `cas` operations and writes of the current value need not be chosen;
   `linearizability` covers them.
 
-With a custom state machine, results are compared only with the replicas' results. `exactly-once` is
-`not checked` if it cannot evaluate a response: either custom message types might carry the missing
-votes, or a response without a slot involves a custom operation or result, such as "busy".
+With a custom state machine, a response's result is compared only with what the replicas computed.
+
+`exactly-once` is `not checked` if it cannot evaluate a response. This happens in two cases:
+
+- The command seems to lack a quorum of votes, but your custom message types might carry votes.
+- The response names no slot and has a custom operation or result, such as "busy".
 
 ## Safety
 
@@ -201,7 +205,7 @@ vote exists once an `Accepted` or `Promise` has announced it.
 
 {_table(("law", "what must hold"), laws)}
 
-[The source](../../paxos_des/paxos/checks/laws.py) explains the harmless exceptions they allow. If
+[The source](../../paxos_des/paxos/checks/laws.py) lists harmless exceptions to these laws. If
 one of your checks is named `safety` or shares a law's name, yours takes precedence."""
 
 
@@ -243,7 +247,7 @@ def commands() -> str:
     records = dict(filter(None, (one.get_help_record(program) for one in options)))
     shared = {one: text for one, text in records.items() if one.split()[0] in SHARED_OPTIONS}
     summary = ", ".join(f"[`{name}`](#{name})" for name in PROGRAM.commands)
-    parts = ["# Commands", summary, "Each takes `--help` (`-h`), and `--json` to print JSON."]
+    parts = ["# Commands", summary, "Every command accepts `--help` (`-h`) and `--json`."]
     for name, command in PROGRAM.commands.items():
         context = command.make_context(name, [], parent=program, resilient_parsing=True)
         text = re.sub(r"\n  (--json|-h, --help) .*", "", command.get_help(context))
