@@ -53,7 +53,12 @@ from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
-from paxos_des.search.failures.shell_commands import is_importable, opener, shell_command
+from paxos_des.search.failures.shell_commands import (
+    file_command,
+    is_importable,
+    opener,
+    shell_command,
+)
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.five_nodes import FIVE
@@ -211,7 +216,7 @@ class _BugPrinter:
                 page, self._told = _page_of(bug, self._folder, report, self._told), None
                 with _printing():
                     if page is not None and not is_headline:
-                        _print_labelled("page", page)
+                        _print_labelled("report", page)
                     elif page is None and self._folder is not None and seconds_left() <= 0:
                         print_late_page(self._folder / bug.report.file, report.scenario.protocol)
 
@@ -230,11 +235,13 @@ class _BugPrinter:
             _print_safety(report, words)
         self._printed.append(bug)
         print_page(f"\n{text or printable(str(failure.violation))}")
+        if file is not None and not is_headline:
+            if not text:
+                _print_labelled("inspect", opener(failure, file)())
+            _print_labelled("replay", file_command("replay", file, failure.scenario.protocol))
         if self._folder:
             _print_labelled("saved", file)
         if not is_headline:
-            if file is not None and not text:
-                _print_labelled("inspect", opener(failure, file)())
             _print_labelled("schedule", _size_of(bug, is_first=len(self._printed) == 1))
             _print_labelled("unshrunk", _command(bug, report, words))
         if self._has_tokens:

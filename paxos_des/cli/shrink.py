@@ -120,7 +120,7 @@ def _save_and_print(
     print_table([("shrunk", result), ("saved", f"{out}, {about_test}")])
     sys.stdout.flush()
     if page := page_beside(small, out):
-        print_page(printable(f"page    {page}: open it in a browser"))
+        print_page(printable(f"report  {page}: open it in a browser"))
     elif seconds_left() <= 0:
         print_late_page(out, small.scenario.protocol)
     token = token_of(small)
