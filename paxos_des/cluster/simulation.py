@@ -21,6 +21,7 @@ from paxos_des.cluster.check_selection import (
 )
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.contact import describe_activity, why_clients_are_missing, why_no_contact
+from paxos_des.cluster.guard.dropped_calls import DroppedCall
 from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.cluster.instance_checks import InstanceChecks
@@ -224,16 +225,18 @@ class Simulation:
         if (watch := WATCH.get()) is not None and watch.open:
             watch.look(self.cluster, is_whole=self._is_whole)
         if self._guard is not None and self._guard.calls.found:
-            self._report_dropped_calls(tuple(map(str, sorted(self._guard.calls.found))))
+            self._report_dropped_calls(sorted(self._guard.calls.found))
         if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
             self.no_contact = why
 
-    def _report_dropped_calls(self, sentences: tuple[str, ...]) -> None:
+    def _report_dropped_calls(self, calls: list[DroppedCall]) -> None:
         """Pass them to the warnings, and to an exception that they may have caused. They are not in
         the trace, so they change no digest.
         """
         if (watch := WATCH.get()) is not None:
-            watch.add_dropped_calls(sentences)
+            for call in calls:
+                watch.add_dropped_call(call.subject, call.why)
+        sentences = tuple(map(str, calls))
         for check in self.suite.checks:
             if check.name == NoErrors.name and check.violation is not None:
                 check.violation = msgspec.structs.replace(check.violation, dropped_calls=sentences)

@@ -31,8 +31,6 @@ from paxos_des.support.call_sites import CallSite, SourceFile, Use, source_file
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import code_of, nested_code
 
-CALL_AT = "the call at "
-"""The first words of each finding."""
 START_ACTIONS = 1_000
 """So many actions of nodes, such as sends and timers, are the start of a scenario's runs. They
 take about 30 ms longer on Python 3.11."""
@@ -62,8 +60,12 @@ class DroppedCall(NamedTuple):
     line: int
     why: str
 
+    @property
+    def subject(self) -> str:
+        return f"the call at {self.file}, line {self.line}"
+
     def __str__(self) -> str:
-        return f"{CALL_AT}{self.file}, line {self.line} has no effect: {self.why}"
+        return f"{self.subject} has no effect: {self.why}"
 
 
 @dataclass

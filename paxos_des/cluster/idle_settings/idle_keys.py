@@ -60,6 +60,7 @@ class Doubt(NamedTuple):
     is_wrong: bool | Callable[[Cluster], bool] = False
     rest: str = ""  # the effect that it has all the same, such as " beyond a crash"
     why_of: Callable[[Cluster], str] | None = None  # reads an empty `why` from a run
+    is_dropped_call: bool = False  # about a call in a node's code rather than a setting
 
     def __str__(self) -> str:
         return f"{self.subject} has no effect{self.rest}: {self.why}"
@@ -96,7 +97,7 @@ _Rule = tuple[tuple[str, ...], str, bool | Callable[[Cluster], bool]]
 def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _with_needs_joined(_doubts_of_rules(it, asked))
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
-        yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
+        yield Doubt("nodes", "it needs a custom protocol (set acceptors and leaders)")
     yield from _doubts_about_spreading(it, asked)
     yield from _doubts_about_files(it, asked)
     yield from _doubts_about_attributes(it)
@@ -158,10 +159,10 @@ def _doubts_about_spreading(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     all_fit = it.max_in_flight == "all" or it.max_in_flight * it.clients >= it.requests
     if it.arrivals != "closed" or not all_fit or it.requests <= it.clients:
         why = (
-            f"each client begins with {it.names_asked[0]}, and stays with the leader that answers "
+            f"each client begins with {it.names_asked[0]}, and stays with the leader that responds "
             '(with "own", clients begin with different leaders)'
         )
-        yield Doubt('first_contact = "spread"', why, rest=" beyond a client's first answer")
+        yield Doubt('first_contact = "spread"', why, rest=" beyond a client's first response")
 
 
 def _doubts_about_attributes(it: Scenario) -> Iterator[Doubt]:
@@ -173,7 +174,7 @@ def _doubts_about_attributes(it: Scenario) -> Iterator[Doubt]:
                 value = vars(base)[key]
                 is_used = type(value) is not int if key == "nodes" else code_of(kind).may_use(key)
                 if not (is_used or value is None or hasattr(value, "__get__")):
-                    why = f"it is a key of the scenario (use --set {key}=...)"
+                    why = f"it is a scenario key (use --set {key}=...)"
                     yield Doubt(f"{base.__name__}.{key}", why)
 
 
@@ -181,7 +182,7 @@ def _doubts_about_declarations(it: Scenario) -> Iterator[Doubt]:
     for kind in it.definition.classes:
         marks, subject = getattr(kind, "must_reach", ()), f"{kind.__name__}.must_reach"
         if isinstance(marks, str) and not code_of(kind).may_use("must_reach"):
-            yield Doubt(subject, "it needs a list of names, not a text")
+            yield Doubt(subject, "it needs a list of names, not a string")
         elif is_list_of_names(marks) and marks and not must_reach_of(kind):
             place = place_of_use(kind, "must_reach")
             why = f"the code at {place} uses it, and no code calls reached"
@@ -193,7 +194,7 @@ def _doubts_about_declarations(it: Scenario) -> Iterator[Doubt]:
 def _doubts_about_models(it: Scenario) -> Iterator[Doubt]:
     """Yield a doubt if no client may ask: an empty history passes as linearizable."""
     if any(callable(kind.model) for kind in it.definition.classes):
-        why = "no client sends a request, so linearizability has nothing to judge"
+        why = "no client sends a request, so linearizability has nothing to check"
         if not it.names_asked:
             why += " (no node has on_request or run, and no process receives a Request)"
         yield Doubt("model", why, bool(it.total_requests) or _has_asked)
@@ -255,7 +256,7 @@ def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
     for kind in it.definition.classes:
         subject = f"{kind.__name__}.nodes_needed"
         if declaration_of(kind) is not None and kind not in sizes:
-            yield Doubt(subject, "the quorums of Paxos decide", rest=" on faults")
+            yield Doubt(subject, "the Paxos quorums take precedence", rest=" on faults")
         elif declaration_of(kind) is not None and declared_count(kind, sizes[kind]) is None:
             why = f"it is neither 'all' nor a number up to {sizes[kind]}, so a majority is needed"
             yield Doubt(subject, why, rest=" on faults")
@@ -324,7 +325,7 @@ def _general_rules(it: Scenario) -> list[_Rule]:
          has_model or it.state_machine != "none"),
         (("request_timeout_max",), "it is not above request_timeout",
          it.request_timeout_max_us > it.request_timeout_us or _may_back_off),
-        (("first_contact",), "clients can ask only one node",
+        (("first_contact",), "clients can contact only one node",
          len(it.names_asked) != 1 or it.first_contact in it.names_asked),
         (("first_contact",), "clients of this protocol spread their requests anyway",
          it.first_contact != "spread" or not it.definition.client_habits.asks_any),
@@ -333,17 +334,17 @@ def _general_rules(it: Scenario) -> list[_Rule]:
         (("stop_when",), "no node called learned()",
          it.stop_when != "learned" or not is_own or _has_learned),
         (("handler_cpu_limit", "event_limit", "default_random"),
-         "it needs a protocol of your own", bool(homes_of(it.protocol))),
+         "it needs a custom protocol", bool(homes_of(it.protocol))),
         (("default_random",), "no node used self.random", _has_drawn),
         (("program_rules", "power_loss_rules"), "it needs a Program",
          it.definition.declared.has_programs),
         (("mutant_rules",), "no built-in bug was corrected for these settings",
          it.definition.has_corrected_bug(it)),
-        (("role_rules", "record_rules"), "it needs your own role of Paxos",
+        (("role_rules", "record_rules"), "it needs a custom Paxos role",
          it.definition.has_own_roles),
         (("progress_rules",), "it needs Paxos",
          not it.definition.client_habits.asks_any or it.definition.has_corrected_leaders(it)),
-        (("inbox_rules",), "no run has failed by the old rule",
+        (("inbox_rules",), "no run failed under the old rule",
          lambda _: False),  # a violation refutes all doubts
         (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),
         (("state_machine",), "the protocol has its own model and operations",

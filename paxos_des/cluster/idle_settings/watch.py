@@ -8,7 +8,6 @@ from contextvars import ContextVar
 from functools import partial
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
-from paxos_des.cluster.guard.dropped_calls import CALL_AT
 from paxos_des.cluster.idle_settings.idle_faults import doubts_about_faults
 from paxos_des.cluster.idle_settings.idle_keys import Asked, Doubt, doubts_about_keys
 from paxos_des.cluster.untested import UntestedWarning
@@ -23,6 +22,8 @@ _TIMED = (
 """Keys that a scheduled run leaves out."""
 RANDOM_KEYS = ("drop", "duplicate", "nemesis", "random_failures", "failure_probability")
 """Keys that need a seed."""
+_CALL_TAG = "call\n"
+"""Marks a dropped call among the encoded doubts that a worker returns."""
 
 
 @once_per_scenario
@@ -48,6 +49,12 @@ def _is_used(subject: str, cluster: Cluster) -> bool:
     return bool(doubts) and all(
         one.is_wrong(cluster) if callable(one.is_wrong) else one.is_wrong for one in doubts
     )
+
+
+def _encode(doubt: Doubt) -> str:
+    if doubt.is_dropped_call:
+        return f"{_CALL_TAG}{doubt.subject}\n{doubt.why}"
+    return f"{doubt.subject}\n{doubt.why}" if doubt.why_of else str(doubt)
 
 
 class SettingsWatch:
@@ -90,7 +97,7 @@ class SettingsWatch:
     @property
     def sentences(self) -> list[str]:
         """One for each open doubt, for `keep` of a watch in another process."""
-        return [f"{one.subject}\n{one.why}" if one.why_of else str(one) for one in self.open]
+        return [_encode(doubt) for doubt in self.open]
 
     def keep(self, sentences: Collection[str]) -> None:
         kept = dict.fromkeys(sentences, "") | dict(one.partition("\n")[::2] for one in sentences)
@@ -99,14 +106,15 @@ class SettingsWatch:
             for one in self.open
             if one.is_wrong is False or (one.subject if one.why_of else str(one)) in kept
         ]
-        self.add_dropped_calls(one for one in sentences if one.startswith(CALL_AT))
+        for encoded in sentences:
+            if encoded.startswith(_CALL_TAG):
+                subject, _, why = encoded.removeprefix(_CALL_TAG).partition("\n")
+                self.add_dropped_call(subject, why)
 
-    def add_dropped_calls(self, sentences: Iterable[str]) -> None:
-        """Add the calls without an effect that a run has made. No other run refutes them."""
-        for sentence in sentences:
-            subject, _, why = sentence.partition(" has no effect: ")
-            if (doubt := Doubt(subject, why)) not in self.open:
-                self.open.append(doubt)
+    def add_dropped_call(self, subject: str, why: str) -> None:
+        """Record a call that had no effect in one run. No other run can refute that."""
+        if (doubt := Doubt(subject, why, is_dropped_call=True)) not in self.open:
+            self.open.append(doubt)
 
     def look(self, cluster: Cluster, *, is_whole: bool = True) -> None:
         """Drop the doubts that a run refutes. One that was cut short might have refuted any."""
@@ -161,7 +169,7 @@ class IdleSettings:
             one = max(true, key=counts.__getitem__)  # the reason that most scenarios have
             is_idle = idle[subject] == asked[subject] >= share * len(self.watches)
             is_idle |= subject in observed
-            if (is_idle or subject.startswith(CALL_AT)) and subject not in self.told:
+            if (is_idle or one.is_dropped_call) and subject not in self.told:
                 self.told.add(subject)
                 alike.setdefault(Doubt("", one.why, rest=one.rest), []).append(subject)
         return [_sentence_about(subjects, doubt) for doubt, subjects in alike.items()]
