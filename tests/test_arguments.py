@@ -39,7 +39,7 @@ def test_a_text_is_the_name_of_one_check():
     [
         (lambda: simulate(Node), "scenario: expected a Scenario, or the name of one"),
         (lambda: LiveCluster(Node), "scenario: expected a Scenario, or the name of one"),
-        (lambda: read_history("h.edn", initial=3), "initial: expected a text"),
+        (lambda: read_history("h.edn", initial=3), "initial: expected a JSON or EDN string"),
         (lambda: read_history("h.edn", "m.py:f"), "or the function itself"),
         (lambda: DUEL.replace(faults=[{"at": "0s", "cut": ["leader-0"] * 2}]), "two nodes"),
         (lambda: simulate(DUEL, checks=None), "checks: expected a list of names"),

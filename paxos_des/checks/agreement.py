@@ -187,5 +187,5 @@ class SomethingChosen(Check):
             missing = "no request is answered"
         elif not self._awaits_slots:  # either one would have been enough
             missing = f"no request is answered and {missing}"
-        cause = f"{missing}, so the checks have nothing to judge"
+        cause = f"{missing}, so there is nothing to check"
         return f"{cause}: {self.activity}" if self.activity else cause

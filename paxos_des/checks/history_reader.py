@@ -230,7 +230,7 @@ def read_history(
         expected, hint = f"{', '.join(MODELS)} or {function}", did_you_mean(str(model), MODELS)
         raise InputError(mismatch("--model", expected, describe_input(model), hint))
     if not isinstance(initial, str | None):
-        raise InputError(mismatch("initial", "a text in JSON or EDN", describe_input(initial)))
+        raise InputError(mismatch("initial", "a JSON or EDN string", describe_input(initial)))
     first = ABSENT if initial is None else _parse_initial(initial)
     path = as_path(path)
     where = short_path(path)

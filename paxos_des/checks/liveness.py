@@ -304,7 +304,7 @@ class Liveness(Check):
 
     def why_unknown(self) -> str:
         since = " after the last fault" if self._fault_number >= 0 else ""
-        return self._why_open or f"a request was given up, and none was answered{since}"
+        return self._why_open or f"a request was abandoned, and none got a response{since}"
 
     def is_missed(self, now_us: int) -> bool:
         """Return whether a request or a leader has missed its deadline, if no fault follows."""
@@ -374,7 +374,7 @@ class Liveness(Check):
             is_replied = (one.node, one.command.sequence) in self._replied
             if one.node not in self._waiting.down and not is_replied:
                 due = format_duration(max(self._fault_us, one.time_us) + self._deadline_us)
-                state = f"is due at {due}" if has_deadline else "has no answer"
+                state = f"is due at {due}" if has_deadline else "has no response"
                 return f"{cause}: {describe_value(one.command)} {state}"
         return None
 

@@ -67,7 +67,7 @@ def describe_activity(cluster: Cluster) -> str:
     is_default = not (cluster.choices.origin[1] or isinstance(cluster.env, ScheduledEnvironment))
     if is_default and len(cluster.choices.with_lowest_timers.intersection(names)) > 1:
         return (
-            f"{said}. Without a seed, timers take the lowest time of their range, so nodes may "
+            f"{said}. Without a seed, timers use the minimum of their range, so nodes may "
             "always time out together (give a seed, or set default_seed)"
         )
     return said

@@ -42,7 +42,7 @@ Property = Callable[..., object]
 Core = tuple[NodeId, ...]
 """Nodes that run, reach each other, and are enough for the protocol."""
 TOO_FEW_NODES = "too few nodes run and reach each other"
-_ADVICE = "(set a horizon of liveness_deadline after the last fault and the last answer)"
+_ADVICE = "(set a horizon of liveness_deadline after the last fault and the last response)"
 _LAST = 2**60
 """The order of a call after all messages of its instant."""
 
@@ -119,7 +119,7 @@ class EventuallyWatch:
         for client in self._busy_clients():
             # A client that waits for a whole deadline may wait for ever.
             if not (client.asking and self._env.now >= self._due_us):
-                state = "waits for an answer" if client.asking else "has more to ask"
+                state = "is waiting for a response" if client.asking else "has more requests"
                 cause = "the run ended before the clients were done"
                 return f"{cause}: {client.name} {state} {_ADVICE}"
         return None

@@ -89,7 +89,7 @@ def why_unclear(scenario: Scenario, check: str | None = None) -> str:
             places.append(place)
     return (
         f"the code at {' and at '.join(dict.fromkeys(places))} uses `eventually`, so it may hold "
-        "callbacks (let your code use a list of another name)"
+        "callbacks (rename the list that your code uses)"
     )
 
 
@@ -115,7 +115,7 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
         "agreement": "no node called learned, or no two nodes for the same log",
         "stable-history": "no node called learned",
         "durability": "it cannot read what the nodes store, or on_restart does not call super()",
-        **dict.fromkeys(LAWS, "the laws cannot read your own types of messages"),
-        "exactly-once": "no replica applies commands, or it cannot tell what your answers mean",
+        **dict.fromkeys(LAWS, "this check cannot read custom message types"),
+        "exactly-once": "no replica applies commands, or it cannot interpret your responses",
         "linearizability": "there is no state_machine or model, or no request got a response",
-    }.get(check, "the scenario has nothing that it could judge")
+    }.get(check, "it does not apply to this scenario")

@@ -277,7 +277,7 @@ def _hint_for_action(table: Mapping[Any, Any]) -> str:
     """Return a half-sentence about a table that names no fault; or nothing."""
     for key in table:
         if key in ("drop", "loss"):
-            return ": to lose messages, use filter or cut; for a share of them, write lose = 0.2"
+            return ": to lose messages, use filter or cut; for a fraction of them, write lose = 0.2"
         if key not in ("at", *OPTIONS) and (meant := misspelled(str(key), ACTIONS)):
             return hint_for(meant)
     return ""

@@ -31,7 +31,7 @@ def concession(
     """
     if key in ("horizon", "pump") and draft.is_set_by_preset("liveness_deadline"):
         # A shorter one may be unfair.
-        return "liveness_deadline", None, "its liveness_deadline is left out"
+        return "liveness_deadline", None, "its liveness_deadline is omitted"
     if not draft.is_set_by_preset(key):
         return None
     value = getattr(draft, attribute := attribute_of(key, draft.fields))
@@ -40,11 +40,11 @@ def concession(
         return key, shorter, f"its nemesis ends at {unparse_duration(shorter.until_us)}"
     if key in _LISTS and (missing := dict.fromkeys(_missing(draft, value))):
         kept = tuple(one for one in value if not any(_missing(draft, one)))
-        return key, kept, f"its {key} for {', '.join(missing)} are left out"
+        return key, kept, f"its {key} for {', '.join(missing)} are omitted"
     is_about_nodes = key == "first_contact" or attribute not in FIELDS
     if key in _OF_PACING or (has_other_nodes and is_about_nodes):
         default = unparse(attribute, draft.fields[attribute].default)
-        return key, default, f"its key {key} is left out"
+        return key, default, f"its key {key} is omitted"
     return None
 
 

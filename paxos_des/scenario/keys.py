@@ -314,7 +314,7 @@ def hint_for_key(name: str, protocol: ProtocolDefinition) -> str:
     usual = ", ".join(key for key in _USUAL_KEYS if key in keys)
     return (
         hint_for(meant)
-        or f"; the usual keys are {usual} (the manual lists all under Scenario keys)"
+        or f"; the usual keys are {usual} (the manual lists them all under Scenario keys)"
     )
 
 

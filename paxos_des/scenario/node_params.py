@@ -11,7 +11,7 @@ from paxos_des.scenario.parse import WrittenAs, reject
 _KINDS: tuple[tuple[Any, str], ...] = (
     (bool, "true or false"),
     (int | float, "a number"),
-    (str, "a text"),
+    (str, "a string"),
     (list | tuple, "a list"),
     (dict, "a table"),
 )
@@ -49,7 +49,7 @@ def _parse(found: object, where: str) -> Params:
     if not isinstance(found, Mapping):
         reject(where, found, "a table, such as { timeout = 0.3 }")
     if not _is_json(found):
-        reject(where, found, "finite numbers, texts, true, false, and lists and tables of these")
+        reject(where, found, "finite numbers, strings, booleans, and lists and tables of these")
     return Params((name, json.dumps(value, sort_keys=True)) for name, value in found.items())
 
 

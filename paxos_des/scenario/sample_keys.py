@@ -16,7 +16,7 @@ _HEADINGS_SHOWN = 30
 def _parse_column(found: object, where: str) -> str | int:
     if (isinstance(found, str) and found.strip()) or (type(found) is int and found > 0):
         return "none" if fold_name(str(found)) == "none" else found
-    return parse.reject(where, found, "the heading of a column, or its number from 1 on")
+    return parse.reject(where, found, "the heading of a column, or its number, counting from 1")
 
 
 def _parse_unit(found: object, where: str) -> str:
@@ -51,7 +51,7 @@ class SampleKeys(msgspec.Struct, forbid_unknown_fields=True, frozen=True):
         has_kind = kind in _KINDS and name and not _named(header, self.weights)
         at = _index(header, name if has_kind else self.weights, f"{where}, weights")
         if at == self.column_in(header, where) or not header[1:]:
-            parse.reject(f"{where}, weights", self.weights, "another column than that of the times")
+            parse.reject(f"{where}, weights", self.weights, "a column other than the time column")
         return at, kind.replace("count", "frequency") if has_kind else None
 
     def need_columns(self) -> bool:
@@ -65,7 +65,7 @@ class SampleKeys(msgspec.Struct, forbid_unknown_fields=True, frozen=True):
         """Refuse those of some keys that are set, because they cannot apply to this content."""
         for name in names:
             if getattr(self, name) is not None:
-                allowed = f"a list or a table for `{name}`: leave out that key"
+                allowed = f"a list or a table for `{name}`: omit that key"
                 raise ScenarioError(mismatch(where, allowed, content))
 
 

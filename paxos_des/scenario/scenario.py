@@ -547,7 +547,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             faults.append("random outages")
         if self.nemesis is not None:
             faults.append(f"random faults until {unparse_duration(self.nemesis.until_us)}")
-            faults += ["then lasting ones"] if self.nemesis.leaves else []
+            faults += ["then permanent ones"] if self.nemesis.leaves else []
         return "; ".join(", ".join(part) for part in (nodes, network, faults) if part)
 
     def _describe_load(self, requests_sent: int) -> str:

@@ -32,7 +32,7 @@ def plain_value(found: object, where: str) -> PlainValue:
     try:
         return PlainValue(canonical_json(freeze(found)))
     except ValueError:
-        parse.reject(where, found, "a text, an integer, true, false, or a list of these")
+        parse.reject(where, found, "a string, an integer, true, false, or a list of these")
 
 
 AnyValue = parse.WrittenAs[PlainValue, "value", plain_value]

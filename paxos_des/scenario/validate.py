@@ -54,7 +54,7 @@ def _check_contradictions(it: "Scenario") -> None:
     rules = [
         (it.pump_skip == 1, "pump_skip", "a number below 1: with 1, no message is ever delivered"),
         (it.pump == "adversarial" and it.liveness_deadline_us is not None,
-         "pump", "plain: liveness_deadline is set, and this pump can delay a message for any time"),
+         "pump", "plain: liveness_deadline is set, and this pump can delay a message indefinitely"),
         (it.pump == "adversarial" and it.transport == "ordered",
          "pump", "plain: transport is 'ordered', and this pump reorders messages"),
         (it.arrivals != "poisson" and it.arrival_rate != CommonKeys.arrival_rate,
@@ -65,7 +65,7 @@ def _check_contradictions(it: "Scenario") -> None:
         (it.key_count > 1 and (it.state_machine != "kv" or not it.operations.weights),
          "key_count", "1: more keys need state_machine = 'kv' and a table of operations"),
         (it.think_max_us and it.arrivals != "closed",
-         "think_max_us", "0us: clients pause after an answer only with arrivals = 'closed'"),
+         "think_max_us", "0us: clients pause after a response only with arrivals = 'closed'"),
         (it.think_max_us and it.max_in_flight == "all",
          "think_max_us", "0us: with max_in_flight = 'all', a client sends all requests at once"),
         (0 < it.request_timeout_max_us < it.request_timeout_us, "request_timeout_max_us",
@@ -118,7 +118,7 @@ def _check_declared_operations(it: "Scenario") -> None:
         except ValueError:
             if not it.requests or it.operations.weights:
                 continue  # no client asks for it
-            allowed = "texts, integers within ±2**53, bools, None, and tuples of these"
+            allowed = "strings, integers within ±2**53, bools, None, and tuples of these"
             reject("operations", one, allowed)
         if not same_value(one, other):
             allowed = "named tuples that differ in more than their class: add a field with a name"
@@ -327,13 +327,13 @@ def _check_horizon(it: "Scenario", deadline_us: int) -> None:
     ends_us += [fault.at_us + fault.length_us for fault in it.faults]
     for rule in it.random_failures:
         if rule.end_us is None:
-            allowed = "a time: liveness_deadline is set, and random_failures would go on"
+            allowed = "a time: liveness_deadline is set, and random_failures would continue"
             reject_missing("random_failures, until", allowed)
         ends_us.append(rule.end_us)
     least_us = max(ends_us) + deadline_us
     if it.horizon_us < least_us:
         allowed = (
             f"{unparse_duration(least_us)} or later: "
-            "the run has to go on for the liveness_deadline after the last fault has ended"
+            "the run must continue for the liveness_deadline after the last fault has ended"
         )
         reject("horizon", unparse_duration(it.horizon_us), allowed)

@@ -24,7 +24,7 @@ class MissingLibraryError(ScenarioError):
         """Return the error with its advice. `version` is the one with which a file was saved. It
         is empty if the package was not installed, but lay among the user's files.
         """
-        own = "put it beside your protocol's file, or add its folder to PYTHONPATH"
+        own = "put it beside your protocol's file, or add its directory to PYTHONPATH"
         if version == "":
             advice = f"It was not an installed package when this file was saved, so {own}"
         else:

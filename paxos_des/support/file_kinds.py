@@ -24,7 +24,7 @@ _WAYS_ON = {
     "scenario": "a scenario: `replay` and `show` take it with --seed N, and `fuzz` finds failures",
     "failure": "a failure: use `replay` or `shrink`, with it alone",
     JUDGED: "a trace: use `check` or `show`; `fuzz --out DIR` saves failures",
-    "journal": "the journal of `fuzz`: use `replay` with its folder",
+    "journal": "the journal of `fuzz`: use `replay` with its directory",
 }
 
 

@@ -199,7 +199,7 @@ def _clients_down(points: Sequence[Point], means: pd.DataFrame, names: pd.Series
     lacks_all = (means[NO_CLIENT] > 0) & (means[UNOBSERVED] > 0)
     without_all = (
         "no client was up for {} per run, so availability, throughput and no answer max are "
-        f"lower bounds, and latencies leave that time out ({KEEP_CLIENTS_UP})"
+        f"lower bounds, and latencies omit that time ({KEEP_CLIENTS_UP})"
     )
     without_some = "requests are missing from throughput and latencies for {} per run"
     for times_us, effect in (
@@ -220,7 +220,7 @@ def _overload(point: Point, trial: Trial, row: Row) -> str:
     """Say that the queue grows, and name the first limit without which a run keeps up."""
     sentence = (
         f"{where(point)}requests arrive faster than they are answered, so the queue grows, and "
-        "availability and latency get worse as a run goes on"
+        "availability and latency get worse in longer runs"
     )
     requests = 10 ** len(str(int(row["measured_requests"])))  # a round number above all of them
     limits = list(_wide_limits(point.scenario, requests))
@@ -274,7 +274,7 @@ def _late_fault(point: Point, means: Means) -> str | None:
         keys["stop_when"] = "horizon"
     advice = f" ({set_keys(keys, point).removesuffix(',')})" if keys else ""
     return (
-        f"{where(point)}a fault at {rounded_time(at_us)} comes after the last request that counts, "
+        f"{where(point)}a fault at {rounded_time(at_us)} comes after the last measured request, "
         f"so availability and latency do not show it{advice}"
     )
 
@@ -321,6 +321,6 @@ def _start_up(point: Point, means: Means) -> str | None:
         horizon_us = warm_up_us + MEASURED_US + means["deadline_us"]
         advice += f" and horizon={time_to_set(max(horizon_us, point.scenario.horizon_us))}"
     return (
-        f"{where(point)}throughput includes the start-up, and an answer takes "
+        f"{where(point)}throughput includes the start-up, and a response takes "
         f"{rounded_time(latency_us)} ({advice})"
     )

@@ -269,7 +269,7 @@ def _warn_of_no_client(table: pd.DataFrame, column: str) -> None:
     if column in ("availability", "throughput", "latency_us", NO_ANSWER):
         reason = UNOBSERVED if column == "availability" else NO_CLIENT
         if count := int((measured_numbers(table, reason) > 0).sum()):
-            effect = "leaves that time out" if column == "latency_us" else "is a lower bound"
+            effect = "omits that time" if column == "latency_us" else "is a lower bound"
             text = f"in {pluralize(count, 'run')}, no client was up for a time"
             warnings.warn(f"{text}, so {column} {effect}; see {reason}", stacklevel=3)
 

@@ -196,7 +196,7 @@ def _blame_hidden_recovery(points: Sequence[LatePoint]) -> str | None:
                 return (
                     f"{where(late.point)}answers resume earlier if clients ask again sooner "
                     f"({set_keys(keys, late.point)} to shorten the longest "
-                    f"time without an answer in {_seeds(before)} from {rounded_time(old_us)} to "
+                    f"stall in {_seeds(before)} from {rounded_time(old_us)} to "
                     f"{rounded_time(new_us)}{_lost_verdicts(before, after)})"
                     f"{likewise(len(suspects) - rank - 1)}"
                 )

@@ -118,7 +118,7 @@ def load_table(path: str | Path) -> pd.DataFrame:
         table = pq.read_table(BytesIO(content), use_threads=False)
     except (pa.ArrowException, OSError) as error:
         raise_if_from_outside(error)
-        message = f"{where}: expected a table in Parquet, such as {TABLE}"
+        message = f"{where}: expected a Parquet table, such as {TABLE}"
         raise InputError(message) from None
     found = _with_whole_lists(table)
     found.attrs = json.loads((table.schema.metadata or {}).get(b"PANDAS_ATTRS", "{}"))

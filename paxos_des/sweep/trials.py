@@ -82,7 +82,7 @@ class Trial(NamedTuple):
                 run = Run(scenario, int(row["seed"]), (), "nothing", names, self.extend, observe)
             return meters[0].result(run)
         except InputError as error:
-            return Repetition(problem=f"is refused ({error})")
+            return Repetition(problem=f"is rejected ({error})")
 
 
 class _TrialMeter:
@@ -96,7 +96,7 @@ class _TrialMeter:
 
     def result(self, run: Run) -> Repetition:
         if self._sends_left <= 0:  # checks at the end of a run would judge one that was cut short
-            return Repetition(problem="is given up, because its clients send too many requests")
+            return Repetition(problem="is abandoned because its clients send too many requests")
         if run.first_violation is not None:
             return Repetition(None, f"violates {run.first_violation.check}", run.verdict)
         if run.gap is not None:

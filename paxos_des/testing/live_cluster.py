@@ -133,7 +133,7 @@ class LiveCluster:
         """Simulate this many µs."""
         if type(time_us) is not int or time_us < 1:
             raise InputError(
-                mismatch("advance", "an integer of µs from 1", describe_input(time_us))
+                mismatch("advance", "a positive integer in µs", describe_input(time_us))
             )
         self._run_until(self.now_us + time_us)
 

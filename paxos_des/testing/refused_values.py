@@ -74,7 +74,7 @@ class Fits:
                     named += 1
                     yield (
                         f"{key}={short_repr(draws[0].values[key])} was drawn but never tested, as "
-                        f"it was always refused: {draws[0].misfit}"
+                        f"it was always rejected: {draws[0].misfit}"
                     )
 
     def _may_fit(self, key: str, value: object) -> bool:

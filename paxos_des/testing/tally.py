@@ -192,7 +192,7 @@ class Tally:
             sentences.append("no request was answered in any run")
         if len(self.is_healed) > 1 and all(self.is_healed.values()):  # several: they were drawn
             sentences.append(
-                "no node was down during the deadline of any run: to draw faults that last, "
+                "no node was down during the deadline of any run: to inject permanent faults, "
                 "declare nodes_needed in the class"
             )
         if None not in self.liveness:

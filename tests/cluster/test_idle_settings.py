@@ -128,7 +128,7 @@ OFFSET = {"node": "node-1", "offset": "1s"}
         (faults(MUTE, {"restart": "node-0"}), faults(MUTE, {"heal": CUT["cut"]}), "only crash"),
         (faults(MUTE, {"heal": ["node-1", "node-0"]}),
          faults(MUTE | {"state": "crash"}, {"restart": "node-0"}), "only cut"),
-        (faults({"heal": "all"}), faults(CUT, {"heal": "all"}), "no fault lasts"),
+        (faults({"heal": "all"}), faults(CUT, {"heal": "all"}), "no fault is active"),
         (faults({"cut": ["node-1", "node-0"]}), faults(CUT), "no message was sent there"),
         (faults(FILTER | {"types": ["Quit"]}), faults(FILTER), "no Quit was sent"),
         (faults(FILTER | {"types": ["Ping", "Quit"]}), faults(FILTER), "Quit in the fault"),
@@ -531,7 +531,7 @@ ROUND_TRIPS = {one: {other: "2ms" for other in "abc" if other != one} for one in
         (own, nemesis(kinds=["clock-rate"], drift=0), "nemesis.drift is 0"),
         (own, nemesis(kinds=["cut"]) | {"nodes": 1}, "no such link"),
         (paxos, {"client_retries": "off", "timed_out": "ended"}, "it needs a state_machine"),
-        (paxos, faults(ASKS) | STALLED | {"max_in_flight": 1}, "waited for earlier answers"),
+        (paxos, faults(ASKS) | STALLED | {"max_in_flight": 1}, "awaited earlier responses"),
         (paxos, nemesis(leaves=["crash"]) | faults({"at": "90ms", "heal": "all"})
          | {"liveness_deadline": "9s"}, "on the deadline"),
         (paxos, faults({"misdirected-write": "acceptor-0", "duration": "1ms"})

@@ -35,10 +35,10 @@ _PHRASES: dict[str, dict[str, object]] = {
     "a duration": {"faults.duration": "5ms"},
     "default_seed": {"default_seed": 1},
     "clock-rate in nemesis.kinds": {"nemesis.kinds": '["clock-rate"]'},
-    "a horizon of liveness_deadline after the last fault and the last answer": {"horizon": "60s"},
+    "a horizon of liveness_deadline after the last fault and the last response": {"horizon": "60s"},
 }
 """What the reader makes of advice without a value. None takes a key back."""
-_NEEDS_CODE = r"a protocol of your own|a Program|a model|declare nodes_needed"
+_NEEDS_CODE = r"a custom protocol|a Program|a model|declare nodes_needed"
 _VERB = r"(?:\(|[:;,] (?:or )?)(?:set|add|raise|(?:it|they|that) needs?) (?!--)"
 
 

@@ -143,7 +143,7 @@ def breaches_of_refusal(command):
     for line in re.findall("`(paxos-des .*?)`", refusal):
         if Command.of_line(line).words[1] in command.words:
             yield f"it recommends what was refused: {line}"
-    for left_out in re.findall(r"leave out (\w+)", refusal):
+    for left_out in re.findall(r"omit (\w+)", refusal):
         yield from refusals_of(command, {left_out: None})
 
 
@@ -282,7 +282,7 @@ def test_a_search_with_pct_gets_no_advice_that_needs_a_deadline(keys):
 
 # Commands that we print.
 
-SHOWS_A_FAILURE = "unshrunk|To (save|shrink|repeat|replay|share|see (how|what|all))"
+SHOWS_A_FAILURE = "replay|unshrunk|To (save|shrink|repeat|replay|share|see (how|what|all))"
 WAITS = """
 from collections import namedtuple
 from paxos_des import Node
@@ -505,7 +505,7 @@ def test_a_file_of_the_wrong_kind_is_taken_by_each_command_that_the_refusal_name
         assert refusals, file
         for refusal in refusals:
             for name in re.findall(r"`(\w+)`", refusal.partition("got ")[2].partition(": ")[2]):
-                words = [name, "my" if "its folder" in refusal else file]
+                words = [name, "my" if "its directory" in refusal else file]
                 if name == "fuzz":
                     words += ["--seeds", "1"]
                 elif "--seed N" in refusal:

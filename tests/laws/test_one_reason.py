@@ -35,7 +35,7 @@ def facts_of(run):
     last_us = max((one["time_us"] for one in run.trace if one["event"] in changes), default=0)
     is_early = run.stats.simulated_us < last_us + (run.scenario.liveness_deadline_us or 0)
     return {
-        "no request is answered and nothing is learned, so the checks have nothing to judge": (
+        "no request is answered and nothing is learned, so there is nothing to check": (
             not kinds["ok"] and not kinds["learn"]
         ),
         "no quorum is left": is_down,
@@ -48,8 +48,8 @@ def facts_of(run):
         "the run ended before the clients were done": (
             is_open or kinds["invoke"] < run.scenario.total_requests
         ),
-        "a request was given up, and none was answered": kinds["info"] and not kinds["ok"],
-        "a request was given up, and none was answered after the last fault": kinds["info"],
+        "a request was abandoned, and none got a response": kinds["info"] and not kinds["ok"],
+        "a request was abandoned, and none got a response after the last fault": kinds["info"],
     }
 
 

@@ -220,7 +220,7 @@ def test_a_run_without_answers_says_if_its_timers_were_not_drawn(seed, up_to):
         "something-chosen"
     ]
 
-    assert ("lowest time" in reason) == (seed is None and up_to is not None)
+    assert ("minimum of their range" in reason) == (seed is None and up_to is not None)
 
 
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")

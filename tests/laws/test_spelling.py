@@ -165,7 +165,7 @@ class HasModelAndClients(HasModel):
 def test_a_model_without_operations_to_judge_is_named_and_keeps_the_verdict():
     run, (sentence,) = run_and_warnings(Scenario(protocol=HasModel))
 
-    assert "linearizability has nothing to judge" in sentence
+    assert "linearizability has nothing to check" in sentence
     assert (run.verdict, run.verdicts["linearizability"]) == ("ok", "not checked")
     assert run_and_warnings(Scenario(protocol=HasModelAndClients, requests=1))[1] == []
 

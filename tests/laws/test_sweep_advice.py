@@ -291,7 +291,7 @@ def test_a_point_has_no_mean_if_a_repetition_is_given_up(monkeypatch):
     assert table["late_by_timeout"].notna().any()
     assert summarize(table)["late_by_timeout"].isna().all()
     (sentence,) = said
-    assert re.fullmatch(r"late by timeout is not known: .* is given up, because .*", sentence)
+    assert re.fullmatch(r"late by timeout is not known: .* is abandoned because .*", sentence)
 
 
 @seeds(6)
@@ -376,7 +376,11 @@ def test_advice_brings_a_late_fault_into_the_measured_time(seed):
     settings = {"seed": seed, "deadline": pick(["1s", "100ms"])}
 
     def complaints(scenario):
-        return [one for one in swept(scenario, **settings)[1] if "after the last request" in one]
+        return [
+            one
+            for one in swept(scenario, **settings)[1]
+            if "after the last measured request" in one
+        ]
 
     for sentence in complaints(scenario):
         assert complaints(followed(sentence, scenario, settings)[0]) == [], sentence
@@ -421,7 +425,7 @@ def test_dead_runs_do_not_hide_the_advice_on_a_warm_up():
     table, (sentence,) = swept(scenario, replications=6)
 
     assert set(table["availability"]) == {0, 1}
-    assert sentence.endswith("an answer takes 400 ms (set a warm-up of 600ms)")
+    assert sentence.endswith("a response takes 400 ms (set a warm-up of 600ms)")
 
 
 @seeds(8)

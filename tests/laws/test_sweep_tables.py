@@ -102,7 +102,9 @@ def test_a_table_that_is_read_again_gives_the_same_csv(file):
     assert again.attrs == table.attrs
 
 
-@pytest.mark.parametrize(("file", "says"), [("none", "cannot read file"), ("text", "in Parquet")])
+@pytest.mark.parametrize(
+    ("file", "says"), [("none", "cannot read file"), ("text", "a Parquet table")]
+)
 def test_a_file_that_is_no_table_is_refused(file, says):
     Path("text").write_text("seed,verdict")
 

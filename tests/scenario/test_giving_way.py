@@ -12,11 +12,11 @@ from paxos_des.errors import ScenarioError
 @pytest.mark.parametrize(
     ("preset", "setting", "said", "key", "left"),
     [
-        ("2009", "acceptors=1", "key failed_acceptors is left out", "failed_acceptors", 0),
-        ("2009", "leaders=1", "key first_contact is left out", "first_contact", "highest"),
+        ("2009", "acceptors=1", "key failed_acceptors is omitted", "failed_acceptors", 0),
+        ("2009", "leaders=1", "key first_contact is omitted", "first_contact", "highest"),
         ("reconfigure", "acceptors=7", "key reconfigurations", "reconfigurations", []),
-        ("crashes", "horizon=2s", "liveness_deadline is left out", "liveness_deadline", "none"),
-        ("skewed-clocks", "acceptors=3", "clocks for acceptor-3 are left out", "acceptors", 3),
+        ("crashes", "horizon=2s", "liveness_deadline is omitted", "liveness_deadline", "none"),
+        ("skewed-clocks", "acceptors=3", "clocks for acceptor-3 are omitted", "acceptors", 3),
         ("wan", "clients=1", "regions for client-1, client-2", "clients", 1),
         ("own", "horizon=2s", "nemesis ends at 1s", "horizon", "2s"),
     ],

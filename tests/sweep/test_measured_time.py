@@ -90,9 +90,9 @@ RANDOM = {"node": "acceptor-0", "time_to_failure": "200ms", "time_to_repair": "1
     ],
 )
 def test_a_fault_after_the_last_request_is_reported_with_a_horizon_that_shows_it(keys):
-    assert "fault at 2.5 s comes after the last request" in (sentence := said(**keys))
+    assert "fault at 2.5 s comes after the last measured request" in (sentence := said(**keys))
     assert "(set horizon=4500ms)" in sentence
-    assert "after the last request" not in said(**keys, horizon="4500ms")
+    assert "after the last measured request" not in said(**keys, horizon="4500ms")
 
 
 def test_so_is_the_latest_of_several_also_beyond_the_horizon():
@@ -106,7 +106,7 @@ def test_so_is_a_fault_of_a_users_process():
     def extend(cluster):
         cluster.env.call_at(2_500_000, lambda _: cluster.machines["acceptor-0"].fail(), None)
 
-    assert "fault at 2.5 s comes after the last request" in said(extend=extend)
+    assert "fault at 2.5 s comes after the last measured request" in said(extend=extend)
 
 
 def test_a_fault_is_not_late_while_requests_that_count_are_waiting():
@@ -117,7 +117,11 @@ def test_a_fault_is_not_late_while_requests_that_count_are_waiting():
         faults = [{"at": at, "crash": "primary"}]
         with warnings.catch_warnings(record=True, action="always") as caught:
             sweep({"drop": [0]}, scenario.replace(faults=faults), replications=1)
-        return [str(one.message) for one in caught if "after the last request" in str(one.message)]
+        return [
+            str(one.message)
+            for one in caught
+            if "after the last measured request" in str(one.message)
+        ]
 
     assert late_fault("50ms") == []
     assert "set arrivals=open" in late_fault("2s")[0]

@@ -177,7 +177,7 @@ def test_an_ordinary_run_repeats_all_events(scenario: Scenario, seed: int | None
         (lambda live: live.cut("acceptor-0", "acceptor-1"), "expected a link"),
         (lambda live: live.request("leader-0"), "inject: expected one of client-0"),
         (lambda live: live.inject(crush="leader-0"), "inject: expected a table with"),
-        (lambda live: live.advance(0), "advance: expected an integer of µs from 1"),
+        (lambda live: live.advance(0), "advance: expected a positive integer in µs"),
     ],
 )
 def test_what_cannot_be_is_refused(mistake: Callable[[LiveCluster], None], said: str) -> None:

@@ -29,7 +29,7 @@ _MEANINGFUL = {"k", "key", "keys", "register", "object", "value", "result", "out
 """Fields that would probably change the verdict. They are understood or refused."""
 _LAYOUT = (
     "with the fields process, type, f and value: a history has an event for each request, as "
-    '{"process": 0, "type": "invoke", "f": "write", "value": 1}, and an "ok" for each answer'
+    '{"process": 0, "type": "invoke", "f": "write", "value": 1}, and an "ok" for each response'
 )
 
 
@@ -222,5 +222,5 @@ def _of_line(content: str, line: int) -> HistoryEvent | None:
         except ValueError as error:
             refuse_line(line, f"a value in EDN: {error}", rest)
         if not _AFTER_VALUE.match(rest, end):
-            refuse_line(line, "one value, with texts in quotes", rest)
+            refuse_line(line, "one value, with strings in quotes", rest)
     return HistoryEvent(line, client, kind, function, value)

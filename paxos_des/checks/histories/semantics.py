@@ -94,7 +94,9 @@ class BuiltInModel:
         self._is_list = self._has_appends and self._empty == () and self._verbs <= {*MODELS["list"]}
         self._missing = self._missing_value(calls, initial)
         for first in firsts:
-            expected = "true or false" if name == "mutex" else "a text or a list, as in the history"
+            expected = (
+                "true or false" if name == "mutex" else "a string or a list, as in the history"
+            )
             if not self._can_hold(first):
                 raise InputError(mismatch("--initial", expected, describe_input(first)))
         # In the runs of this package a write returns null. If one does, other results are wrong.
@@ -148,7 +150,7 @@ class BuiltInModel:
             return ("append", call.arguments[0] if self._is_list else call.arguments)
         for value in call.arguments:
             if not self._can_hold(value) or (call.verb == "append" and value is None):
-                kind = "list" if self._empty == () else "text"
+                kind = "list" if self._empty == () else "string"
                 refuse_line(call.pair.invoke.line, f"a {kind}, as append needs: {_ADVICE}", value)
         return (call.verb, *map(self._value, call.arguments))
 
@@ -220,7 +222,7 @@ class UserModel:
         keys = [_key_of(call) for call in calls]
         if per_key and ABSENT in keys:
             call = calls[keys.index(ABSENT)]
-            expected = "a text or an integer in the field key, as --per-key needs"
+            expected = "a string or an integer in the field key, as --per-key needs"
             refuse_line(call.pair.invoke.line, expected, _operation_of(call))
         self.has_keys = ABSENT not in keys and len(set(keys)) > 1
         is_table = isinstance(self.initial, dict | None)

@@ -38,21 +38,21 @@ from paxos_des.sim.fault_kinds import RULES, FaultKind
 _DRAWS_TRIED = 6
 _ENDED_BEFORE = 'the run ended before that time (set stop_when = "horizon")'
 _NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
-_NO_WRITE = "no write came while it lasted"
+_NO_WRITE = "nothing was written while it lasted"
 _NOT_READ = "the node did not read the damage: it reads its disk only after a crash"
 _WHY_UNCHANGED: dict[FaultKind, str] = {
     "fail": "the node has failed already",
     "crash": "the node is down at that time",
     "crash-loop": "the node is down at that time",
-    "pause": "the node is down at that time, or paused already",
+    "pause": "the node is down at that time, or already paused",
     "slow": "the node got no message while it lasted",
     "reset": "no connection was open there",
     "corrupt": _NOT_READ,
     "misdirected-write": _NOT_READ,
     "fsync-fails": _NO_WRITE,
     "disk-latency": _NO_WRITE,
-    "clock-rate": "the clock has that rate already",
-    "heal-all": "no fault lasts at that time",
+    "clock-rate": "the clock already has that rate",
+    "heal-all": "no fault is active at that time",
     "request": "the client could not send a request at that time",
     "timeout": "no such timer was set",
     "hold-timers": "no such timer was due while it lasted",
@@ -132,7 +132,7 @@ def _doubts_about_script(it: Scenario, fault: Fault, subject: str) -> Iterator[D
         why = "the step did not happen while the fault lasted"
         yield Doubt(f"until of {subject}", why, partial(_has_occurred, "ended_us", fault))
     if fault.kind == "request" and fault.is_scripted and it.max_in_flight != "all":
-        why = "the client waited for earlier answers (use another client, or raise max_in_flight)"
+        why = "the client awaited earlier responses (use another client, or raise max_in_flight)"
         yield Doubt(subject, why, partial(_has_asked_all, scripted_clients(it, fault)))
 
 

@@ -45,7 +45,7 @@ def doubts_about_classes(scenario: Scenario) -> Iterator[Doubt]:
     why = "it sent no data to another node over TCP"
     yield from _doubts_about_switch(scenario, "splits_sends", why, _has_used_tcp, default=None)
     yield from _doubts_about_threads(scenario)
-    why = "no two tasks or sockets of asyncio were ready together"
+    why = "no two asyncio tasks or sockets were ready together"
     yield from _doubts_about_switch(scenario, "shuffles_tasks", why, _has_shuffled)
     why = "no node sent to a port of localhost that another had bound"
     yield from _doubts_about_switch(scenario, "shares_localhost", why, _has_shared_localhost)

@@ -55,7 +55,7 @@ def gap_of_sharing(
             return _passes(f"share and change {_listed(changed & copied)}", copied)
         is_cleared = copied == wanted and bug in map(_bug_of, suite.violations)
         if suite.gap is not None:
-            advice = "copies for each node cannot be simulated, so check that yourself"
+            advice = "per-node copies cannot be simulated, so check that yourself"
     # A package may also have undone its change, as in `finally`.
     others = shared - at_top - _users_of(set(filter(is_compiled, shared)), shared)
     others = set(filter(is_watched, others))

@@ -39,10 +39,10 @@ def _untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:
     for kind, splits in tcp_senders.items():
         advice = f"Set splits_sends = True in {kind.__name__}"
         if splits is False:
-            yield f"split and joined sends: each send of TCP arrived whole and alone. {advice}"
+            yield f"split and joined sends: each TCP send arrived whole and alone. {advice}"
         elif splits is not True:
             joined = "and only sends of one event were joined"
-            yield f"split sends: each send of TCP arrived whole, {joined}. {advice}"
+            yield f"split sends: each TCP send arrived whole, {joined}. {advice}"
 
 
 def untried_power_losses(scenario: Scenario) -> Iterator[str]:
@@ -50,11 +50,11 @@ def untried_power_losses(scenario: Scenario) -> Iterator[str]:
         return
     if not scenario.disk_faults.torn:
         yield (
-            "torn writes: each loss of power took all that was not synced. "
+            "torn writes: every power loss discarded all unsynced data. "
             "Add --set disk_faults.torn=0.5"
         )
     if not scenario.disk_faults.lost_names:
         yield (
-            "lost renames: new, changed and removed names of files survived each loss of power, "
-            "even without an fsync of their folder. Add --set disk_faults.lost_names=0.3"
+            "lost renames: file creations, renames and deletions survived every power loss, "
+            "even without an fsync of their directory. Add --set disk_faults.lost_names=0.3"
         )

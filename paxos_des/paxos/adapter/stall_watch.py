@@ -91,7 +91,7 @@ class StallWatch:
                 yield "reconfiguration_lag", (
                     "a reconfiguration was chosen, but never took effect: leaders need the old "
                     f"acceptors until they have learned {self._settings.reconfiguration_lag} "
-                    f"further slots (reconfiguration_lag), and {replaced} went down before that"
+                    f"more slots (reconfiguration_lag), and {replaced} went down before that"
                 )  # fmt: skip
             return
 

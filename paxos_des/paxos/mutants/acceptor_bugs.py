@@ -54,7 +54,7 @@ class ComparesWithVoteOnly(Acceptor):
     scenario_changes={**THREE_LEADERS, "drop": 0.4, "delay": "exponential 8ms"},
 )
 class DoesNotRaisePromise(Acceptor):
-    """A vote does not raise the promise of the acceptor.
+    """A vote does not raise the acceptor's promise.
 
     An acceptor that missed the Prepare of a high ballot votes in that ballot, and then in a lower
     one that it has promised. A third leader hears of the lower vote only, although the higher one
@@ -76,7 +76,7 @@ TIME_TO_LIVE_US = 20_000
     check="agreement",
 )
 class StateExpires(Acceptor):
-    """The promises and votes of an acceptor expire.
+    """An acceptor's promises and votes expire.
 
     Paxos state takes space, so it gets a time to live, because old slots should be decided. A slow
     leader then runs phase 1 with acceptors that no longer know of the chosen value.
@@ -100,7 +100,7 @@ class StateExpires(Acceptor):
     scenario_changes={"max_slots": "unbounded", "liveness_deadline": "10s", "horizon": "11s"},
 )
 class CrashesOnDuplicateAccept(Acceptor):
-    """An acceptor stops for good on a duplicate Accept.
+    """An acceptor halts on a duplicate Accept.
 
     The acceptor keeps its promises in a dictionary, and removes the entry when it votes. A
     duplicate Accept finds no entry, raises an exception, and ends the acceptor's thread.
@@ -297,7 +297,7 @@ class SameValueBelowPromise(Acceptor):
     },
 )
 class SendsNoNack(Acceptor):
-    """An acceptor does not answer when it refuses.
+    """An acceptor rejects a ballot without sending a Nack.
 
     Paxos lets an acceptor ignore a ballot that is too low, so the Nack is left out. A leader whose
     ballot is too low never learns the reason, and repeats the same ballot forever.

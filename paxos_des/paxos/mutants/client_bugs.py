@@ -98,7 +98,7 @@ def leader_without_drift(name: NodeId, settings: ClusterConfig, told: NodeId | N
     preset="takeovers",
 )
 class ReadsOldState(Lease):
-    """A new primary answers leased reads before it has applied all chosen commands.
+    """A new primary serves leased reads before it has applied all chosen commands.
 
     The lease proves that nobody else is primary, so the local state looks current. Commands that
     the former primary got chosen may still be missing in it.
@@ -133,7 +133,7 @@ class ReadsOldState(Lease):
     },
 )
 class CountsOldGrants(Lease):
-    """Answers to old requests extend a read lease.
+    """Responses to old requests extend a read lease.
 
     A primary that is cut off still receives answers from before the partition. It takes them for
     answers to its last request, and answers reads while the others elect a new leader and write.
@@ -241,7 +241,7 @@ class RemembersLastCommand(Replica):
     preset="small-log",
 )
 class SnapshotWithoutSessions(Replica):
-    """A snapshot contains the state of the state machine, but not the sessions of clients.
+    """A snapshot contains the application state but not the client sessions.
 
     Only the data is copied into the snapshot. A replica that continues from it does not know which
     commands are applied, and applies a retried one again.
@@ -266,7 +266,7 @@ class SnapshotWithoutSessions(Replica):
     },
 )
 class ReadsLocally(Leader):
-    """A primary answers reads from its own state without a lease.
+    """A primary serves reads from its own state without a lease.
 
     A read changes nothing, so the primary answers it without asking others. Another leader may have
     taken over and answered writes before the old one hears of it.

@@ -23,7 +23,7 @@ leader_bug = partial(register_mutant, group="leader")
     check="durability",
 )
 class AnswersBeforeChosen(Leader):
-    """A leader answers a client before the command is chosen.
+    """A leader responds to a client before the command is chosen.
 
     The primary answers without waiting for a quorum, to keep the latency low. If it then fails or
     loses its ballot, another value can be chosen, and an acknowledged command is lost.
@@ -358,7 +358,7 @@ class ResendsOwnValue(BasicProposer):
     },
 )
 class RetriesInANewSlot(BasicProposer):
-    """A leader proposes a refused command again in a new slot.
+    """A leader proposes a rejected command again in a new slot.
 
     A refused leader leaves the slot to the other leader, and uses the next one. If the other leader
     has failed, the slot stays open and blocks everything after it.

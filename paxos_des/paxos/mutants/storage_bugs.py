@@ -53,7 +53,7 @@ class WritesLater:
     scenario_changes={**CRASHING_ACCEPTORS, "fsync": "uniform 1ms 8ms"},
 )
 class AnswersBeforeFsync(Acceptor):
-    """An acceptor answers before its write is durable.
+    """An acceptor responds before its write is durable.
 
     An answer before the fsync saves some milliseconds. A crash between the two loses a vote that
     others have counted.
@@ -290,7 +290,7 @@ storage_bug(
     preset="small-log",
 )
 class LosesTruncation(Acceptor):
-    """An acceptor does not know after a restart which slots it has truncated.
+    """A restarted acceptor forgets which slots it has truncated.
 
     It takes the truncated slots for empty ones, and makes promises without votes there. A leader
     that is behind then proposes other values in slots where values are chosen.

@@ -68,7 +68,7 @@ def disk_times(text: str, name: str, where: str) -> list[tuple[Fraction, int]] |
     if not 0 < counts.total() <= SAMPLES_MAX:
         message = (
             f"{where}: expected the times of 1 to {SAMPLES_MAX:,} requests after the warm-up, got "
-            f"{'more: take a part of them' if counts else 'none: a summary is not enough'}"
+            f"{'more: use a subset' if counts else 'none: a summary is not enough'}"
         )
         raise ScenarioError(message)
     writes = {one: count for one, count in counts.items() if not one.is_read}

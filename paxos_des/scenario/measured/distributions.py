@@ -17,7 +17,7 @@ Counted = Sequence[tuple[Fraction, Fraction | int]]
 
 def require_few_samples(count: int, where: str) -> None:
     if count > SAMPLES_MAX:
-        message = f"{where}: expected up to {SAMPLES_MAX:,} samples, got more: take a part of them"
+        message = f"{where}: expected up to {SAMPLES_MAX:,} samples, got more: use a subset"
         raise ScenarioError(message)
 
 

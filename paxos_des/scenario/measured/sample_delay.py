@@ -145,7 +145,7 @@ class _Times:
             us[cell] = form.time_us(cell, f"{self.where}, line {row.line}") / ways
             own_unit = fold_name(cell).lstrip("+-0123456789.,'e ")
             if self.keys.unit and UNITS_US.get(own_unit) not in (None, UNITS_US[self.keys.unit]):
-                table.reject(row, cell, f"a time in {self.keys.unit}: leave out `unit`")
+                table.reject(row, cell, f"a time in {self.keys.unit}: omit `unit`")
         self.table, self.column = table._replace(body=[row for row, _ in rows]), taken[-1]
         self.others = [one for one in self.table.columns() if all(one.at != t.at for t in taken)]
         self.counts = [(us[cell], n) for cell, n in Counter(one[-1] for _, one in rows).items()]
@@ -266,7 +266,7 @@ class _Times:
         says_le = not self.lowers_us and "le" in self.column.words.split()  # as in Prometheus
         if weights.kind == "share" and (not rises or rule.adds_up(numbers)):
             if not (self.keys.weights or rule.adds_up(numbers)):
-                allowed = "shares that add up to 1 or 100: add the other rows, or set `weights`"
+                allowed = "weights that add up to 1 or 100: add the other rows, or set `weights`"
                 parse.reject(self.where, weights.heading, allowed)
             return "count"
         if weights.kind in ("share", "cumulative"):

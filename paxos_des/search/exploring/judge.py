@@ -62,7 +62,7 @@ class Judge:
                 yield "what invariants change in nodes"
             parts.key(probe.runtime.node, "")
             if any(one in remembered.seen for one in parts.seen):
-                yield "later changes of what invariants keep of a node without a copy"
+                yield "later changes to node state that invariants keep without copying it"
 
     def _watch(self, seen: int, states: tuple[int, ...]) -> int:
         probes = list(map(self._probe, states))

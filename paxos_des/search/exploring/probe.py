@@ -140,7 +140,7 @@ class Probe:
     wall_us = now_us
 
     def random_seed(self) -> int:
-        self._unsupported("it draws random numbers")
+        self._unsupported("it uses random numbers")
 
     def chance(self, *_: Any) -> bool:
         self._unsupported("it calls chance")

@@ -77,7 +77,7 @@ def warn_of_ignored_faults(scenario: Scenario) -> None:
         more = f" and {len(ignored) - 1} more" if ignored[1:] else ""
         message = (
             f"explore leaves out {ignored[0]}{more}: it has no clock, so it keeps only the cuts "
-            "and the failed nodes that last from the start to the end"
+            "and the failed nodes that persist for the whole run"
         )
         warnings.warn(message, UntestedWarning, stacklevel=3)
 

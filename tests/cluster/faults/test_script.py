@@ -289,7 +289,7 @@ def test_a_script_whose_lines_all_have_an_effect_gets_no_warning():
         ({"at": "1ms", "pause": "node-0", "until": KNOCK | {"nth": "every"}}, "only once"),
         ({"at": "1ms", "request": "client-0", "asks": "node-*"}, "asks: expected one of"),
         ({"at": "1ms", "request": "client-0", "operation": ["sub", 1]}, 'one like \\["add",1\\]'),
-        ({"at": "1ms", "request": "client-0", "operation": ["add", 1.5]}, "a text, an integer"),
+        ({"at": "1ms", "request": "client-0", "operation": ["add", 1.5]}, "a string, an integer"),
     ],
 )
 def test_refuses_a_wrong_line(fault, expected):

@@ -102,6 +102,6 @@ def test_a_listed_operation_that_no_client_can_send_is_refused(operation):
         def on_request(self, request):
             self.reply(request)
 
-    with pytest.raises(ScenarioError, match=r"^operations: expected texts, integers"):
+    with pytest.raises(ScenarioError, match=r"^operations: expected strings, integers"):
         Scenario(protocol=Server)
     assert Scenario(protocol=Server, requests=0)

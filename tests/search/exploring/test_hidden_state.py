@@ -353,7 +353,7 @@ def test_the_answer_names_what_invariants_do_to_nodes():
         seen["votes"] = dict(nodes[0].votes)
 
     assert "what invariants change" in limits_of(checked_by(changes))
-    assert "without a copy" in limits_of(checked_by(keeps))
+    assert "without copying" in limits_of(checked_by(keeps))
     assert explored(checked_by(copies)).scope.unseen == ()
 
 

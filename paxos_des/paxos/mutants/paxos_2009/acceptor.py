@@ -134,7 +134,7 @@ class ReportsPromisedBallot2009(Acceptor2009):
 
 
 class VotesBelowPromise(Acceptor2009):
-    """An acceptor votes without a check of its latest promise.
+    """An acceptor votes without checking its latest promise.
 
     The acceptor looks up each Accept in a dictionary of the ballots that it has promised. A higher
     promise is stored in another place, which the code does not check.
@@ -152,7 +152,7 @@ class OverwritesHigherVotes(Acceptor2009):
 
 
 class CrashesOnDuplicateAccept2009(Acceptor2009):
-    """An acceptor stops for good on a duplicate Accept, or one that it has not promised.
+    """An acceptor halts on a duplicate Accept, or one that it has not promised.
 
     An unexpected message raises an exception, which ends the thread that handles messages. The
     process continues and its port stays open, but it never answers again.
@@ -163,7 +163,7 @@ class CrashesOnDuplicateAccept2009(Acceptor2009):
 
 
 class SendsNoNack2009(Acceptor2009):
-    """An acceptor does not answer when it refuses."""
+    """An acceptor rejects a ballot without sending a Nack."""
 
     def _refuse(self, sender: NodeId, slot: Slot, ballot: Ballot) -> None:
         """Do nothing."""

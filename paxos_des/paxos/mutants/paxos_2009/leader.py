@@ -326,7 +326,7 @@ class CountsVotes2009(Leader2009):
 
 
 class RetriesInANewSlot2009(Leader2009):
-    """A leader proposes a refused value again in a new slot, and leaves a gap.
+    """A leader proposes a rejected value again in a new slot, and leaves a gap.
 
     A refused value is proposed again in the next slot, where no other leader competes. If it had
     votes in the old slot, another leader can adopt it there, and it is chosen twice.
@@ -379,7 +379,7 @@ class DeletesAcceptedProposals(Leader2009):
 
 
 class CrashesOnUnknownProposal(Leader2009):
-    """A leader stops for good on an answer to an unknown proposal."""
+    """A leader halts on a response to an unknown proposal."""
 
     def _on_unknown(self, slot: Slot, ballot: Ballot) -> None:
         self._crash(f"KeyError: instance {slot}, proposal {tuple(ballot)}")

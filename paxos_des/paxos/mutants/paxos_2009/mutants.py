@@ -116,10 +116,10 @@ one_bug(
 )
 program_bug(
     "paxos-2009-crashes-on-late-answer",
-    summary="A leader deletes an accepted proposal, and stops for good on a late answer to it",
+    summary="A leader deletes an accepted proposal, and halts on a late response to it",
     description=(
         "Housekeeping deletes finished proposals from a dictionary, in which the message handler "
-        "looks them up. The answer of the slowest acceptor finds no entry, and the exception ends "
+        "looks them up. The slowest acceptor's response finds no entry, and the exception ends "
         "the thread."
     ),
     protocol=with_bugs("deletes-accepted-proposals", "crashes-on-unknown-proposal"),
