@@ -50,6 +50,8 @@ LAWS = ("one-value-per-ballot", "true-promises", "safe-proposals", "learned-vote
 """The checks that take their place in `safety`. They run only if they are selected."""
 SAFETY = "safety"
 """The name for all checks that every safe variant of a protocol passes."""
+INVARIANTS = "invariants"
+"""The check of the invariants that nodes set on themselves. It exists only in runs with some."""
 _SEVERITY: tuple[Verdict, ...] = ("not checked", "ok", "unknown", "violated")
 
 
@@ -75,6 +77,7 @@ class Suite:
     """The checks of one run or saved trace that can judge any protocol. A subclass adds others."""
 
     _obstacles: Obstacles | None = None
+    _stop_at: Collection[str] | None = None
     _added: tuple[Check, ...] = ()
     laws: tuple[str, ...] = ()  # further checks that it has
 
@@ -152,6 +155,8 @@ class Suite:
         _connect(self._observers, observers)
 
     def is_selected(self, name: str) -> bool:
+        if name == INVARIANTS and {Agreement.name, NoErrors.name}.issubset(self._names):
+            return True  # as with the default checks and `safety`, which cannot list it
         return name in self._names
 
     def add(self, check: Check, trace: Trace | None = None) -> None:
@@ -160,6 +165,8 @@ class Suite:
         """
         self.checks += (check,)
         self._added += (check,)
+        if isinstance(check, NoErrors) and (self._stop_at is None or check.name in self._stop_at):
+            check.on_violation = self._errors.on_violation  # type: ignore[method-assign] # as below
         observers = check.observers()
         if ErrorEvent in observers:
             self._known.append(check.name)
@@ -170,7 +177,7 @@ class Suite:
     @property
     def added_verdicts(self) -> dict[str, Verdict]:
         """The verdicts of added checks that a saved trace could not decide from its entries."""
-        names = [one.name for one in self._added if not isinstance(one, Linearizability)]
+        names = [one.name for one in self._added if not isinstance(one, Linearizability | NoErrors)]
         return {name: self.verdicts[name] for name in names if self.verdicts[name] != "not checked"}
 
     @property
@@ -182,6 +189,7 @@ class Suite:
         self, stop: Callable[[], object], names: Collection[str] | None = None
     ) -> None:
         """Call `stop` when one of these checks is violated, by default any, or a node raises."""
+        self._stop_at = names
         if names is not None:
             _validate(names, tuple(dict.fromkeys((*CHECKS, *self.laws, *self._names))))
         for check in self.checks:
@@ -275,7 +283,7 @@ def _validate(names: Collection[str], known: tuple[str, ...]) -> None:
         message = f"checks: expected different names, got {repeated!r} twice"
         raise InputError(message)
     for name in names:
-        if name not in known:
+        if name not in known and name != INVARIANTS:
             allowed = dict.fromkeys((*known, SAFETY))
             hint = did_you_mean(str(name), allowed)
             message = f"unknown check {name!r}{hint}; expected one of {', '.join(allowed)}"

@@ -1,7 +1,7 @@
 """Evaluates the checks that nodes set on themselves, and reports those that nothing evaluated.
 
 The names of a run's checks must be known before it starts, so that they can be selected, saved and
-replayed. A check on an instance therefore runs as part of the built-in check in `RUNS_AS`, and only
+replayed. A check on an instance therefore runs under the fixed name in `RUNS_AS`, and only
 if that check is selected.
 """
 
@@ -11,7 +11,7 @@ from typing import Any
 from paxos_des.checks.check import NoErrors, Unevaluated
 from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.linearizability.checker import Linearizability
-from paxos_des.checks.suite import Suite
+from paxos_des.checks.suite import INVARIANTS, Suite
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
 from paxos_des.cluster.eventually_watch import EventuallyWatch
@@ -27,7 +27,7 @@ from paxos_des.node.runtime.declared_checks import (
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.scenario.scenario import Scenario
 
-RUNS_AS = {"invariants": NoErrors.name, "eventually": "liveness", "model": Linearizability.name}
+RUNS_AS = {"invariants": INVARIANTS, "eventually": "liveness", "model": Linearizability.name}
 _ONE_MODEL = "a protocol can have only one model or state_machine"
 
 
@@ -91,6 +91,9 @@ class InstanceChecks:
     def _add_invariants(self, runtime: Runtime, functions: list[Callable[..., Any]]) -> None:
         roster = self._cluster.roster
         checked = set(map(invariant_name, roster.invariants)) - set(map(invariant_name, functions))
+        if not roster.check_names:
+            self._suite.add(NoErrors(INVARIANTS), self._cluster.trace)
+        roster.check_names.update(dict.fromkeys(functions, INVARIANTS))
         roster.add_invariants(functions)
         roster.bind_invariants(runtime.name, list(filter(belongs_to_incarnation, functions)))
         roster.check_invariants(runtime.platform, left_out=checked)

@@ -5,6 +5,7 @@ no clock and draws nothing. So the same code runs in the simulator and in a unit
 """
 
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
@@ -73,6 +74,9 @@ def run_loop_once(node: "Node", timer: object) -> None:
 
 
 def _open_env(node: "Node") -> Environment:
+    if delegate := getattr(type(node), "__getattr__", None):  # it may supply the node's own `env`
+        with suppress(AttributeError, LookupError):
+            return cast("Environment", delegate(node, "env"))
     host = getattr(node, "host", None) or CREATING_HOST.get() or node.host
     env = vars(node)["env"] = cast("FullHost", host).open_env()
     return cast("Environment", env)

@@ -7,7 +7,7 @@ from types import CodeType
 from typing import Any, TypeVar, cast
 
 from paxos_des.support.code_caches import code_cache
-from paxos_des.support.deferred_code import annotated_names
+from paxos_des.support.deferred_code import accepts, annotated_names
 from paxos_des.support.reachable_code import real_code
 
 T = TypeVar("T")
@@ -26,17 +26,26 @@ def default_of(value: Any) -> Any:  # noqa: ANN401 - of the attribute's type
     return _NewerMember(staticmethod(value))
 
 
+def has_check_signature(attribute: str, function: Any) -> bool:  # noqa: ANN401 - any member
+    """Return whether something can be called as a `model`, or else as an invariant."""
+    counts = (2, 3) if attribute == "model" else (1, 2)
+    return callable(function) and any(accepts(function, count) for count in counts)
+
+
 def inherit_from_mixins(kind: Any, owner: type) -> None:  # noqa: ANN401 - a node class
     """Keep the empty defaults of `owner` from hiding the checks of a mixin that comes after it, as
-    in `class Server(Node, Checks)`. A model comes with the operations that it is written for.
+    in `class Server(Node, Checks)`. A mixin's `operations` would change the runs of saved failures,
+    so they stay hidden, and so does the model that is written for them.
     """
     mixins = super(owner, kind)
     invariants, model = getattr(mixins, "invariants", ()), getattr(mixins, "model", None)
     names = []
     if isinstance(invariants, list | tuple) and invariants and all(map(isfunction, invariants)):
         names.append("invariants")
-    if isfunction(model) and model.__code__.co_varnames[:1] != ("self",):
-        names += "model", "operations"
+    is_method = isfunction(model) and model.__code__.co_varnames[:1] == ("self",)
+    needs_operations = getattr(mixins, "operations", ()) and not kind.operations
+    if has_check_signature("model", model) and not (is_method or needs_operations):
+        names.append("model")
     for name in names:
         first, *later = (base for base in kind.__mro__ if name in vars(base))
         # With several unrelated mixins, the run reports that their checks are hidden.

@@ -13,7 +13,7 @@ from typing import Any, Self
 import msgspec
 
 from paxos_des.checks.check import Check, CheckContext, VoterSet
-from paxos_des.checks.suite import CHECKS, LAWS, Selection
+from paxos_des.checks.suite import CHECKS, INVARIANTS, LAWS, Selection
 from paxos_des.cluster.workload import workload_of
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId, client_name, index_of
@@ -258,7 +258,7 @@ class Paxos(ProtocolDefinition):
     # Checks and results.
 
     def invariants_among(self, names: list[str]) -> list[str]:
-        return [name for name in names if name in self.declared.invariant_names]
+        return [name for name in names if name in (*self.declared.invariant_names, INVARIANTS)]
 
     def usual_checks(self, scenario: Scenario) -> tuple[str, ...]:  # noqa: ARG002 - always all
         return CHECKS

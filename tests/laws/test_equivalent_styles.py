@@ -7,12 +7,12 @@ from random import Random
 from types import ModuleType
 
 import pytest
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.cli.main import main
 from paxos_des.search import explore, fuzz, replay_failure
 from paxos_des.testing import UntestedWarning, assert_safe
-from tests.common.sizes import sized
 
 PRELUDE = """
 from dataclasses import dataclass, field
@@ -36,8 +36,8 @@ def with_default(nodes, keys=("x",), *, limit=0):
         assert sum(node.is_broken for node in nodes) <= limit
 
 def with_table(nodes, limits={"x": 0}):
-    for limit in limits.values():
-        assert sum(node.is_broken for node in nodes) <= limit
+    assert limits.setdefault("run", nodes[0].host.roster) is nodes[0].host.roster
+    assert sum(node.is_broken for node in nodes) <= limits["x"]
 
 def with_memory(nodes, memory=None):
     memory["calls"] = memory.get("calls", 0) + 1
@@ -45,6 +45,9 @@ def with_memory(nodes, memory=None):
 
 def constant(state, operation):
     return state, 7
+
+class OWN:
+    env = 1
 
 class Logic(Node):
     is_broken = False
@@ -162,6 +165,7 @@ UNEVALUATED = [
     (LATE.format("invariants", "[intact]"), "set too late"),
     (in_init("self.invariants = intact"), "must be a list"),
     (in_init("self.invariants = [partial(intact)]"), "must be a list"),
+    ("class A: model, operations = constant, [1]\nclass Member(Base, A): pass", "first base class"),
     (LATE.format("model", "constant"), "set too late"),
     (LATE.format("eventually", "[intact]"), "set too late"),
     (in_init("self.eventually = [lambda nodes: intact([self])]"), "closures"),
@@ -179,6 +183,12 @@ def test_a_check_that_is_not_evaluated_makes_the_verdict_unknown(define, source,
         assert_safe(run)
 
 
+def test_each_run_gets_its_own_copy_of_a_default_dict(define):
+    kind = define("class Member(Base): invariants = [with_table]", has_bug=False)
+
+    assert [run_of(kind).verdict for _ in range(2)] == ["ok", "ok"]
+
+
 def test_a_second_model_makes_the_verdict_unknown(define):
     first = define("class Member(Base): model = constant", has_bug=False)
     other = type("Other", (first,), {"model": lambda state, _: (state, 8)})
@@ -193,11 +203,14 @@ def test_a_second_model_makes_the_verdict_unknown(define):
     [
         "class A(Base): invariants = [intact]\nclass Member(A): invariants = [lambda nodes: None]",
         TWO_MIXINS + "class Off: invariants = []\nclass Member(Off, A, Base): pass",
+        "class A: model = staticmethod(lambda size: size)\nclass Member(Base, A): pass",
+        in_init("assert self.env == 1")
+        + "\n def __getattr__(self, name): return getattr(OWN, name)",
         in_init("self.model = {}", "self.eventually = 5"),
         in_init("self.model = constant", "self.model(1, 2)"),
         in_init("self.eventually = [intact]", "for call in self.eventually: call([])"),
     ],
-    ids=range(5),
+    ids=range(7),
 )
 def test_replaced_checks_and_a_nodes_own_data_are_not_evaluated(define, source):
     assert run_of(define(source)).ok
@@ -207,7 +220,7 @@ def test_a_run_of_one_other_check_keeps_its_digest(define):
     """A failure that was saved before instance checks were evaluated depends on that."""
     plain, checked = define("class Member(Base): pass"), define(in_init("self.invariants=[intact]"))
 
-    assert len({run_of(kind, checks=["liveness"]).digest for kind in (plain, checked)}) == 1
+    assert len({run_of(kind, checks=["no-exceptions"]).digest for kind in (plain, checked)}) == 1
 
 
 @pytest.mark.parametrize(
@@ -226,7 +239,7 @@ def test_explore_evaluates_an_invariant_or_says_that_it_did_not(define, source, 
 
 
 ON_INSTANCE = {
-    "no-exceptions": "self.invariants = [intact]",
+    "invariants": "self.invariants = [intact]",
     "liveness": "self.eventually = [intact]",
     "linearizability": "self.model = constant",
 }
@@ -249,7 +262,7 @@ def test_the_saved_trace_of_such_a_run_does_not_pass(define, tmp_path, capsys, l
     run_of(define(in_init(line))).trace.save(file := tmp_path / "trace.jsonl")
 
     assert main(["check", str(file), *options]) in (1, 3)
-    assert ("no-exceptions is violated" in capsys.readouterr().out) == ("s = [" in line)
+    assert "no-exceptions is violated" not in capsys.readouterr().out
 
 
 ANSWERS_EARLY = "self.send(request.client, Reply(request.number)) if BUG else"

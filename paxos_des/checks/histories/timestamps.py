@@ -13,7 +13,9 @@ _MAY_BE_TIME = re.compile(
     rf"(?:time|stamp|clock){_UNIT}?\b"
     rf"|\b(?:t|ts|at|date|when|now|wall|unix|utc|mono|monotonic|elapsed|{_UNIT})\b"
 )
-_OTHER_TIME = re.compile(r"timeout|latency|duration|delay|deadline|expir|\b(?:ttl|rtt|took|end)\b")
+_OTHER_TIME = re.compile(
+    r"timeout|latency|duration|delay|deadline|expir|lamport|logical|\b(?:ttl|rtt|took|end)\b"
+)
 _INVOCATION_TIME = re.compile(r"start|begin|invo[kc]|call")
 
 _Times = list[tuple[HistoryEvent, float]]

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 from paxos_des.names import invariant_name, is_of_package
 from paxos_des.node import Node
+from paxos_des.node.newer_members import has_check_signature
 from paxos_des.node.runtime.own_methods import reads_member
 from paxos_des.support.code_caches import code_cache
-from paxos_des.support.deferred_code import accepts
 from paxos_des.support.references import outer_variables, undecorated
 
 ATTRIBUTES = ("invariants", "eventually", "model")
@@ -48,8 +48,7 @@ def declared_on_instance(node: Node) -> Iterator[Declared]:
                 continue
             if attribute != "invariants" and reads_member(kind, attribute):
                 continue
-            counts = (2, 3) if attribute == "model" else (1, 2)
-            fits = any(accepts(function, count) for count in counts)
+            fits = has_check_signature(attribute, function)
             if fits or not (attribute == "model" or reads_member(kind, attribute)):
                 obstacle = _obstacle(node, attribute, function)
                 if not fits:
@@ -106,11 +105,12 @@ def hidden_in(kind: type[Node]) -> tuple[Declared, ...]:
         for base in others:
             if any(other is not base and base in other.__mro__ for other in (first, *others)):
                 continue
-            obstacle = (
-                f"{first.__name__}.{attribute} hides {base.__name__}.{attribute} (set "
-                f"{attribute} in {kind.__name__})"
-            )
-            functions = _functions_in(getattr(base, attribute, None))
+            advice = f"set {attribute} in {kind.__name__}"
+            if is_of_package(first):
+                advice = f"make {base.__name__} the first base class"
+            obstacle = f"{first.__name__}.{attribute} hides {base.__name__}.{attribute} ({advice})"
+            members = _functions_in(getattr(base, attribute, None))
+            functions = [one for one in members if has_check_signature(attribute, one)]
             if functions and not reads_member(kind, attribute):
                 hidden += (
                     Declared(attribute, one, obstacle) for one in functions if one not in visible

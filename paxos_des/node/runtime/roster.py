@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from copy import deepcopy
 from functools import lru_cache
 from inspect import isfunction
 from typing import TYPE_CHECKING, Any
@@ -81,6 +82,7 @@ class Roster:
         self.invariants: dict[Callable[..., object], tuple[Any, ...]] = {}
         # The node of each invariant that applies only while one incarnation is up.
         self._owners: dict[Callable[..., object], NodeId] = {}
+        self.check_names: dict[Callable[..., object], str] = {}  # if not the function's own name
         self.on_started: Callable[[Runtime], object] | None = None  # for a user's nodes
         self.after_event: Callable[[], object] | None = None  # of any of the nodes: see `watch`
         self.is_watched = False  # by that function, or by invariants
@@ -177,9 +179,8 @@ class Roster:
             except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
                 raise_unless_users(error)
                 _, text, calls = describe_exception(error, map(type, nodes))
-                platform.record(
-                    ErrorEvent, (invariant_name(function), function.__name__, text + when, calls)
-                )
+                check = self.check_names.get(function) or invariant_name(function)
+                platform.record(ErrorEvent, (check, function.__name__, text + when, calls))
 
 
 @lru_cache(maxsize=1024)
@@ -189,19 +190,19 @@ def peers_of(name: NodeId, names: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
 
 def further_arguments(function: Callable[..., object]) -> tuple[Any, ...]:
     """Return what a function of the nodes gets after them: a new dict, if it wants one."""
-    return ({},) if _wants_dict(function) else ()
+    initial = _initial_dict(function)
+    return () if initial is None else (deepcopy(initial),)
 
 
 @lru_cache(maxsize=256)
-def _wants_dict(function: Callable[..., object]) -> bool:
-    """Keep a default such as `keys=("x", "y")`: an empty dict would leave nothing to check."""
+def _initial_dict(function: Callable[..., object]) -> dict[Any, Any] | None:
+    """Respect a default such as `keys=("x", "y")`: an empty dict would leave nothing to check."""
     inner = undecorated(function) if isfunction(function) else function
-    parameters = list(signature_of(inner).parameters.values())
-    if not parameters[1:]:
-        return False
-    second = parameters[1]
-    if second.kind in (second.KEYWORD_ONLY, second.VAR_KEYWORD):
-        return False
-    default = second.default
-    is_empty = default is None or (isinstance(default, dict) and not default)
-    return default is second.empty or is_empty or second.name == "seen"
+    for second in list(signature_of(inner).parameters.values())[1:2]:
+        if second.kind in (second.KEYWORD_ONLY, second.VAR_KEYWORD):
+            return None
+        if isinstance(second.default, dict):
+            return second.default
+        if second.default is second.empty or second.default is None or second.name == "seen":
+            return {}
+    return None

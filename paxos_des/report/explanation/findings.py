@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 
 from paxos_des.checks.check import Violation
+from paxos_des.checks.suite import INVARIANTS
 from paxos_des.cluster.check_selection import deadline_checks, is_final_check
 from paxos_des.report.differences import value_at
 from paxos_des.report.explanation import proof
@@ -138,7 +139,11 @@ class Findings:
                 self.evidence.add(call.envelope.index)
         declared = story.run.scenario.definition.declared
         of_invariant: list[HandlerCall] = []
-        if calls and violation.check in (*declared.invariant_names, *declared.eventually_names):
+        if calls and violation.check in (
+            INVARIANTS,
+            *declared.invariant_names,
+            *declared.eventually_names,
+        ):
             watched = [one for one in calls if one.is_watched]
             of_invariant += proof.calls_of_invariant(calls[-1], watched, story, self.subject)
         if is_final_check(story.run.scenario, violation.check, violation):

@@ -30,7 +30,7 @@ import msgspec
 from msgspec import Meta
 
 from paxos_des.checks.check import NoErrors, Violation, saved_violation
-from paxos_des.checks.suite import CHECKS, CLASSIC, LAWS, SAFETY
+from paxos_des.checks.suite import CHECKS, CLASSIC, INVARIANTS, LAWS, SAFETY
 from paxos_des.cluster.check_selection import (
     checks_of,
     current_checks,
@@ -354,7 +354,7 @@ class Failure:
         with nullcontext() if is_edited else _naming_obsolete(found, where):
             scenario = _parse_scenario(found, where, folder, trust=trust)
         violation = found.violation
-        known = known_checks(scenario)
+        known = known_checks(scenario) + ((INVARIANTS,) if scenario.has_user_code else ())
         if violation.check not in known:
             hint = did_you_mean(violation.check[:100], known)
             unknown = f"unknown check {short_repr(violation.check)}{hint}"
