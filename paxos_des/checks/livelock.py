@@ -5,7 +5,7 @@ from collections import Counter, deque
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, group_of
 from paxos_des.sim.describe import format_duration, format_size
 from paxos_des.sim.events import SendEvent, TimerEvent, TraceEvent
 
@@ -168,8 +168,16 @@ def _listed(kinds: dict[str, _Activity], preposition: str, events: list[TraceEve
     repeating.sort(key=lambda one: -one[1].total())
     items = []
     for name, counts, since in repeating[:_KINDS_SHOWN]:
-        nodes = ", ".join(sorted(counts)) if len(counts) <= _NODES_SHOWN else f"{len(counts)} nodes"
+        nodes = _describe_nodes(counts)
         items.append(f"{name[:_NAME_MAX]} ({counts.total():,} times {preposition} {nodes}{since})")
     if len(repeating) > _KINDS_SHOWN:
         items.append(f"{len(repeating) - _KINDS_SHOWN:,} more")
     return ", ".join(items)
+
+
+def _describe_nodes(names: Counter[NodeId]) -> str:
+    if len(names) <= _NODES_SHOWN:
+        return ", ".join(sorted(names))
+    kinds = Counter("client" if group_of(name) == "client" else "node" for name in names)
+    counts = sorted(kinds.items(), reverse=True)
+    return " and ".join(f"{count} {kind}{'s' if count > 1 else ''}" for kind, count in counts)

@@ -11,6 +11,7 @@ from shell import in_process
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import TimerEvent
 
 
 class Campaign(NamedTuple):
@@ -157,3 +158,12 @@ def test_a_cycle_needs_three_rounds():
         for time_us, state in enumerate(states):
             detector.add(state, time_us)
         assert ("The state repeats" in detector.describe(0, 3, 3)) == is_cycle
+
+
+def test_clients_are_not_counted_as_nodes():
+    detector = LivelockDetector()
+    for time_us in range(3):
+        for name in ("node-0", "node-1", "node-2", "client-0", "client-1"):
+            detector.on_event(TimerEvent(0, time_us, name, "retry"))
+
+    assert "15 times at 3 nodes and 2 clients" in detector.describe(0, 3, 3)

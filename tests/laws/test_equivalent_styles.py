@@ -253,6 +253,7 @@ def test_the_failure_of_an_instance_check_is_shrunk_and_replayed(define, check):
     (bug,) = fuzz(scenario, seeds=range(2), jobs=1).bugs
 
     assert bug.failure.check == check
+    assert "no-exceptions" not in bug.failure.explain()
     assert replay_failure(bug.failure).verdict == "violated"
 
 

@@ -148,7 +148,8 @@ class StepWriter:
         last_shown = next((step.number for step in call.earlier() if step in self._found.calls), 0)
         held: dict[HandlerCall, str] = {}
         for place in call.code.places():
-            if not is_variable(place.path[0]):
+            # A new variable has no history, although an earlier process may have had its name.
+            if not is_variable(place.path[0]) or place.path[0] not in call.before:
                 continue
             for setter in setters_of(place, call.number, self._story.origins):
                 # A later round may have assigned an equal value, which snapshots cannot detect.

@@ -256,6 +256,7 @@ def _check_delay(event: Event, low_us: int, high_us: int, horizon_us: int) -> No
         refuse(ValueError(mismatch(where, "a time from 0 s, and up_to not before it", repr(event))))
     if low_us > max(SHORT_US, horizon_us):
         expected = f"a delay within the run's {horizon_us / SECOND_US:g} s: times are in seconds"
+        expected += " (for a longer run, set horizon)"
         refuse(ValueError(mismatch(where, expected, f"{low_us / SECOND_US:g} s")))
 
 
