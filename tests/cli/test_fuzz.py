@@ -111,6 +111,8 @@ def test_it_says_each_violation_once_and_ends_with_the_next_step(
     assert (told + printed).count(failure.message) == 1
     assert "px1-" not in printed
     assert re.findall("paxos-des show .*", saved) == [f"paxos-des show {file} --step N"]
+    assert f"\nreplay     paxos-des replay {file}\n" in saved
+    assert f"\nreport     {file.with_suffix('.html')}\n" in saved
     assert failure_of(*re.findall(r"px1-\S+", saved)).digest == failure.digest
 
 
