@@ -151,7 +151,7 @@ def python_api() -> str:
         contents.append(f"- **{title}:** {links}")
         parts.append(f"## {title}")
         if title in RULES:
-            parts.append(f"For details, see {RULES[title]}.")
+            parts.append(f"See also {RULES[title]}.")
         parts += (part for path in paths for part in _entry(path))
     return "\n\n".join([_INTRODUCTION, "\n".join(contents), *parts])
 
@@ -172,8 +172,8 @@ def _entry(path: str) -> Iterator[str]:
     yield f"```text\n{code}\n```" if "\n" in code else f"`{code}`"
     yield from _paragraphs(found)
     if name in ONLY_NAMED:
-        *others, last = (f"`{found[one].name}`" for one in ONLY_NAMED[name].split())
-        yield f"It has {', '.join(others)} and {last}."
+        attributes = (f"`{found[one].name}`" for one in ONLY_NAMED[name].split())
+        yield f"Attributes: {', '.join(attributes)}."
     if found.is_class and (members := "\n".join(_members(found))):
         yield members
 
@@ -238,7 +238,7 @@ def _paragraphs(found: Any) -> Iterator[str]:
             case "returns":
                 for one in section.value:
                     text = one.description.strip()
-                    yield f"It returns {text[0].lower()}{text[1:]}"
+                    yield f"Returns {text[0].lower()}{text[1:]}"
             case kind:
                 assert kind == "attributes", f"{found.path}: cannot format the section {kind}"
 

@@ -40,7 +40,7 @@ depends on when the run ends."""
 
 CHECKS = tuple(_BUILT_IN)
 """The names of all built-in checks. `checks=CHECKS` selects every applicable check, including your
-invariants; any other selection must name them explicitly.
+invariants; any other selection runs only the invariants that it names.
 """
 COMMON_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] != "paxos")
 FINAL_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] == "final")

@@ -38,7 +38,7 @@ RecordType = Literal["invoke", "ok", "fail", "info"]
 class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     """An event in a Jepsen-style client history.
 
-    Its `type` is `invoke` for a request, `ok` for a response, or `info` for an unknown outcome.
+    `type` is `invoke` for a request, `ok` for a response, or `info` for an unknown outcome.
     """
 
     at_us: int  # simulated time of the event
@@ -82,7 +82,9 @@ class RunTrace:
 
 
 class Stats(msgspec.Struct, frozen=True, kw_only=True):
-    """Counts and latencies of a run. Only Paxos and its variants count what is chosen."""
+    """A run's counts and latencies. `chosen`, `chosen_slots` and `choose_us` are recorded only for
+    Paxos and its variants.
+    """
 
     messages: dict[str, int]  # number of messages sent, by type, without the network's duplicates
     events: int  # number of events that the simulator has executed

@@ -232,8 +232,9 @@ class _Lines(str):  # noqa: SLOT000
 class Run:
     """The result of a simulation.
 
-    Explanations, pictures, `violations`, `client_history`, `schedule`, `decisions` and an
-    unrecorded `trace` rerun the simulation, raising NotReproducibleError if the rerun differs.
+    Some results are computed on demand by rerunning the simulation: explanations, pictures,
+    `violations`, `client_history`, `schedule`, `decisions`, and `trace` if it was not recorded.
+    They raise NotReproducibleError if the rerun differs.
 
     Attributes
     ----------

@@ -42,13 +42,13 @@ _NO_CONTEXT = nullcontext()  # a short run would make five
 
 
 class Simulation:
-    """Call `start`, then `advance` and `step` in any order, then `finish`. `run` does all of it.
+    """A run that you drive: call `start`, then `advance` or `step` as needed, then `finish`.
 
-    It takes a `ChoiceSource` and a `Trace`. Delays determine the order of events, unless a search
-    passes its internal `env`. For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what
-    nodes print and log.
+    `choices` is a `ChoiceSource`, and `trace` a `Trace`. Only searches pass `env`, to order events
+    themselves rather than by delay. For `checks` and `stop_at`, see `simulate`. `is_quiet` drops
+    what nodes print and log.
 
-    Use it as a context manager, which stops and frees all nodes on exit. The trace and
+    Used as a context manager, a `Simulation` stops and frees all nodes on exit. The trace and
     `suite.verdict` remain available.
     """
 

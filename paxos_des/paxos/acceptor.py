@@ -31,8 +31,8 @@ NOBODY = -1
 class Acceptor(Node):
     """Votes for proposals, and promises not to vote below a ballot.
 
-    In each slot, it honours the highest of three ballots: its promise for all slots (made to stable
-    leaders), its promise for that slot, and its vote in that slot.
+    In each slot, an acceptor honours the highest of three ballots: its promise for all slots (made
+    to stable leaders), its promise for that slot, and its vote in that slot.
 
     Slots below `truncated_below` are decided, and their promises and votes have been deleted. The
     acceptor no longer participates in them, because doing so could overturn a decision.

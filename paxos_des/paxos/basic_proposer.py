@@ -24,7 +24,7 @@ MISSED_SLOTS_MAX = 3
 
 
 class SlotPhase1(msgspec.Struct):
-    """Collects promises for `ballot` by sender, since they can be lost, late or duplicated."""
+    """One slot's phase 1: promises for `ballot`, keyed by sender to ignore duplicates."""
 
     ballot: Ballot
     promises: dict[NodeId, tuple[Vote, ...]] = {}

@@ -74,7 +74,8 @@ NOOPS_MAX = 10_000
 class Leader(Node):
     """A proposer and learner that serves client requests.
 
-    `learner=`, `per_slot=`, `stable=` and `lease=` replace internal parts, as the mutants do.
+    The constructor arguments `learner`, `per_slot`, `stable` and `lease` replace the leader's
+    components.
     """
 
     batcher: Batcher | None = None

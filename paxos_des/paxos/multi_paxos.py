@@ -329,6 +329,8 @@ class Paxos(ProtocolDefinition):
 
 MULTI_PAXOS = Paxos("multi-paxos", acceptor=make_acceptor, leader=Leader)
 """The correct built-in protocol. `MULTI_PAXOS.replace(name, **changes)` returns a variant for
-`register` or `registered`. Its `leader` is a class, and each of its `checks` a function of the
-configuration. A subclass of `Acceptor` needs no variant: use `Scenario(protocol=MyAcceptor)`."""
+`register` or `registered`. In `changes`, `leader` is a class, and `checks` lists functions that
+each build a check from the configuration. A subclass of `Acceptor` needs no variant: use
+`Scenario(protocol=MyAcceptor)`.
+"""
 register(MULTI_PAXOS)

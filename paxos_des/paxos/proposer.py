@@ -72,7 +72,9 @@ class BallotGenerator:
 
 
 class Phase1(msgspec.Struct):
-    """Waits for promises to `ballot` for all slots, with the votes from `from_slot` on."""
+    """The state in which a proposer awaits promises for all slots. The promises report votes from
+    `from_slot` onwards.
+    """
 
     ballot: Ballot
     from_slot: Slot

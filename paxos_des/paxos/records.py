@@ -14,7 +14,7 @@ from paxos_des.sim.delays import Constant, Delay
 class Promised(
     msgspec.Struct, frozen=True, gc=False, tag_field="type", tag=True, omit_defaults=True
 ):
-    """An acceptor's promise, for one slot or (with `from_slot`) for all of them."""
+    """An acceptor's stored promise, for one slot or (with `from_slot`) for all of them."""
 
     IDENTITY: ClassVar = ("ballot",)
 

@@ -33,8 +33,11 @@ _NAMES_SHOWN = 12
 
 
 def register(protocol: ProtocolDefinition, home: str | None = None) -> None:
-    """Register a Paxos variant from `MULTI_PAXOS.replace` under its name. `Node` classes need no
-    registration. `home` is the module whose import registers the variant, by default the caller's.
+    """Make a Paxos variant available by name. Create the variant with `MULTI_PAXOS.replace`; `Node`
+    classes need no registration.
+
+    `home` names the module that another process must import to register the variant. It defaults to
+    the calling module.
     """
     _require_definition(protocol)
     if _PROTOCOLS.setdefault(protocol.name, protocol) is not protocol:

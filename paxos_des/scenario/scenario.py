@@ -114,8 +114,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """What is simulated: a cluster, its workload, its faults, and when the run ends.
 
     Pass scenario keys as keyword arguments; `protocol` can be a class. Keys become attributes, so
-    `horizon="1s"` sets `horizon_us`. Some, such as `nodes` and `delay`, are internal objects, best
-    read through `to_dict()`. For a custom protocol, Paxos attributes keep their defaults.
+    `horizon="1s"` sets `horizon_us`. Read `nodes`, `delay` and other keys that become internal
+    objects through `to_dict()`. For a custom protocol, Paxos-only keys keep their defaults.
 
     Raises
     ------

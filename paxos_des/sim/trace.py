@@ -76,7 +76,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
 class Trace:
     """Records the events of one `Simulation`, and passes them to observers.
 
-    `recording` works like `record` in `simulate`. With `trace`, `lines()` returns the events.
+    `recording` works like `record` in `simulate`. If it is `"trace"`, `lines()` returns the events.
     """
 
     def __init__(self, recording: Recording) -> None:

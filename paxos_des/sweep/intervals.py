@@ -97,7 +97,7 @@ def summarize(
     by: str | Sequence[str] | None = None,
     statistic: str = "mean",
 ) -> pd.DataFrame:
-    """Return an estimate for each combination of values in some columns.
+    """Group a sweep's runs, and estimate a statistic of `column` for each group.
 
     Parameters
     ----------
@@ -323,7 +323,7 @@ def warn_of_unanswered(table: pd.DataFrame, column: str, *, is_figure: bool = Fa
 
 
 def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataFrame:
-    """Return the difference between a column's mean and its mean at `base`.
+    """Return how the mean of `column` at each value of `by` differs from its mean at `base`.
 
     Runs are paired by seed, so shared random choices cancel out. If other keys vary too, only
     combinations present on both sides are used. The result has one row per remaining value of `by`,

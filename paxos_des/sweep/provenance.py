@@ -33,10 +33,10 @@ Up to version 6, the numbers of a run are wrong if a client is down.
 def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
     """Return a record of how a table was produced, which is empty if the table has none.
 
-    The keys are `version`, `python`, `format_version`, `scenario` (its `to_dict()`), `points` (the
-    varied `columns` of each, its `changes` of the scenario, and its `group_sizes`), `seed` (the
-    first), `replications`, `warm_up` (a time, or `failed_at`), `deadline`, and the names of
-    `metrics` and `extend`.
+    The keys are `version`, `python`, `format_version`, `scenario` (its `to_dict()`), `points` (each
+    combination's varied `columns`, scenario `changes` and `group_sizes`), `seed` (the first),
+    `replications`, `warm_up` (a time, or `failed_at`), `deadline`, and the names of `metrics` and
+    `extend`.
     """
     return dict(json.loads(table.attrs.get(ATTRIBUTE, "{}")))
 

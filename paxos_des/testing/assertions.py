@@ -51,10 +51,10 @@ _ERROR = "error of shrinking"
 
 
 class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
-    """A run violates a safety check.
+    """Raised when a run violates a safety check.
 
-    The failure is shrunk and saved when the message is first read, except for Hypothesis's
-    intermediate examples. A pickled copy keeps the message and the
+    Reading this exception's message for the first time shrinks and saves the counterexample, unless
+    it is one of Hypothesis's intermediate examples. A pickled copy keeps the message and the
     violation, but its `run` and `failure` are None.
     """
 
@@ -144,8 +144,9 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
 def assert_safe(run: Run) -> None:
     """Raise an error if a run violates a safety check.
 
-    An `unknown` run passes, unless it has a `gap`. `liveness`, `something-chosen` and the functions
-    of `Node.eventually` are not checked, as a schedule may prevent all progress.
+    An `unknown` run passes, unless it could not be simulated (`Run.gap`). `liveness`,
+    `something-chosen` and the functions of `Node.eventually` are not checked, as a schedule may
+    prevent all progress.
 
     The error contains `Run.explain` and a replay command. A seeded run is shrunk first. Outside
     pytest, the failure is saved in a temporary directory.
@@ -171,7 +172,8 @@ def assert_histories_agree(run: Run) -> None:
     Unlearned slots are ignored, but values learned before a crash are included. It raises the same
     error as `assert_safe`.
 
-    If a different check may have ended the run early, it is rerun with only `agreement`.
+    If another check's violation may have ended the run early, the run is repeated with only
+    `agreement`.
     """
     __tracebackhide__ = True
     _require_run(run)

@@ -31,8 +31,8 @@ from paxos_des.testing.property_hooks import property_hooks_of
 class LiveCluster:
     """A simulated cluster with its checks. Time passes only in `advance`.
 
-    It runs until a violation, after which calls do nothing. Without a seed, all choices take their
-    defaults. `checks` works as in `simulate`.
+    After a violation, the cluster stops and calls do nothing. Without a seed, all choices take
+    their defaults. `checks` works as in `simulate`.
     """
 
     @untimed()

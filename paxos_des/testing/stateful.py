@@ -65,10 +65,11 @@ def _one_of(
 
 
 class ClusterMachine(RuleBasedStateMachine):
-    """Sends requests, injects faults, repairs them and lets time pass, in any order.
+    """A Hypothesis state machine that sends requests, injects and heals faults, and advances time,
+    in any order.
 
-    After each step, it applies the checks. Subclasses can select a scenario, and add rules and
-    invariants, which use `self.cluster`.
+    The checks run after each step. Subclasses can select a scenario, and add rules and invariants,
+    which use `self.cluster`.
     """
 
     scenario: ClassVar[Scenario] = SMALL  # what is simulated; by default a small Paxos cluster

@@ -86,10 +86,12 @@ def runs(
 ) -> st.SearchStrategy[Run]:
     """Return a strategy for runs of a fixed or generated scenario: `@given(runs(scenarios()))`.
 
-    A run continues past violations until histories disagree or a node raises an exception. Such an
-    exception fails the test, unless the test reads `verdict`, `violations` or `first_violation`. If
-    you omit the scenario, keywords are passed to `scenarios`. With no arguments, it keeps its 0.1.0
-    behaviour and generates a different type.
+    A run continues past violations until two leaders learn different values or a node raises an
+    exception. Such an exception fails the test, unless the test reads `verdict`, `violations` or
+    `first_violation`.
+
+    `runs(**keys)` is short for `runs(scenarios(**keys))`. For compatibility, `runs()` with no
+    arguments generates version 0.1.0's test cases instead of `Run` objects.
 
     Each example comes from a short `fuzz`-like search: a failing run if one is found, and otherwise
     a random run. `checks` works as in `simulate`.

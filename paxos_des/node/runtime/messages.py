@@ -24,7 +24,9 @@ class Request(Message, frozen=True, gc=False):
 
 
 class Reply(Message, frozen=True, gc=False):
-    """Tells a client the result and the first slot of its command. Leased reads take no slot."""
+    """Tells a client its command's result and the first slot in which the command was chosen. Lease
+    reads have no slot.
+    """
 
     IDENTITY = ("sequence", "slot")
 

@@ -9,7 +9,7 @@ from paxos_des.node.values import copy_of, to_json, value_key
 
 
 class Timer(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
-    """A timer's name; setting it again replaces it."""
+    """Identifies a timer. Setting the same timer again replaces it."""
 
     name: str
     slot: Slot | None = None

@@ -118,8 +118,8 @@ def register_mutant(
 ) -> Callable[[_Replacement], _Replacement]:
     """Return a decorator for the class or function that contains the bug.
 
-    The first paragraph of its docstring becomes the summary of the mutant, and the second one its
-    description. `details` are attributes of the `Mutant`: `check`, `group`, `source`, and others.
+    The decorated object's docstring supplies the mutant's summary (first paragraph) and description
+    (second). `details` are attributes of the `Mutant`: `check`, `group`, `source`, and others.
 
     If `protocol` is omitted, a decorated class replaces its base class in the correct protocol, and
     a decorated function is used as the leader factory.

@@ -89,7 +89,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     max_memory_mib: int = 4096,
     on_progress: Callable[[int], object] = bool,
 ) -> Exploration:
-    """Check agreement, exceptions and invariants in every schedule of a small scope.
+    """Check agreement, exceptions and invariants in every schedule within the given bounds.
 
     Parameters
     ----------

@@ -45,9 +45,11 @@ def replay(
     record: Recording = "digest",
     **keys: Any,  # noqa: ANN401 - a seed, and keys of a scenario
 ) -> Run:
-    """Rerun a failure (to verify a fix, use `replay_failure` instead). Given a scenario and
-    schedule, run them with one check and no random choices; given a `seed`, behave like `simulate`.
-    Traces are limited to a million events and 500 MB.
+    """Rerun a failure. To verify a fix, use `replay_failure` instead.
+
+    You can also pass a scenario and a schedule, which run with one check and no random choices.
+    With a `seed`, `replay` behaves like `simulate`. Traces are limited to a million events and 500
+    MB.
     """
     if "seed" in keys and check is None and not isinstance(scenario, Failure | Run):
         return simulate(scenario, schedule=schedule, record=record, **keys)

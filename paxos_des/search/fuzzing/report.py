@@ -105,7 +105,7 @@ class FuzzReport:
     """The result of `fuzz`.
 
     To reproduce a bug, use `bug.as_found.replay()` or `command`. Passing its seed to `simulate` is
-    reliable only with `random-delays`.
+    reliable only with the `random-delays` strategy.
     """
 
     scenario: Scenario  # that was searched; if scenarios were drawn, the simplest of them

@@ -98,12 +98,14 @@ def shrink(
 ) -> Shrunk:
     """Make a failure as small as possible; only the violated check is run.
 
-    Returns the best result so far on Ctrl-C, or on reaching a limit on runs, simulated events, CPU
-    seconds or `time.monotonic` (`deadline_s`); `found` records this. `on_progress` receives each
-    improvement within seconds, for example to save it. `on_run` receives the run count before each
-    run.
+    Shrinking stops early on Ctrl-C, or at `runs_max` runs, `events_max` simulated events,
+    `seconds_max` CPU seconds or the `time.monotonic` value `deadline_s`. It then returns the
+    smallest failure so far, and notes the early stop in its `found`.
 
-    At the deadline, the current run is abandoned, and the final run that builds the result gets one
+    `on_progress` receives each smaller failure within seconds, so you can save it. `on_run`
+    receives the run count before each run.
+
+    At `deadline_s`, the current run is abandoned, and the final run that builds the result gets one
     more second. If that also times out, the result is the last failure passed to `on_progress`, or
     the input.
     """

@@ -87,8 +87,8 @@ def plot_service(
 ) -> Figure:
     """Return a figure of what clients see: availability, and the 99th percentile of the latency.
 
-    Violated runs, custom metrics and the decisions of a protocol without clients have panels too.
-    A panel without any value is left out.
+    Extra panels show violations, custom metrics and, for a protocol without clients, decisions.
+    Empty panels are omitted.
 
     Parameters
     ----------

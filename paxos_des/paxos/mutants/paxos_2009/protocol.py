@@ -67,7 +67,8 @@ class Client2009(Node):
 def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
     """Return the 2009 program with the selected `BUGS`. With none, it is safe.
 
-    To `register` it, give it a name: the default one is taken. An unknown bug is an InputError.
+    To `register` the result, pass a `name`, because the default is taken. An unknown bug is an
+    InputError.
     """
     chosen = _checked(bugs)
     return Paxos(
@@ -90,8 +91,8 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
 
 
 def with_bugs(*bugs: str) -> Paxos:
-    """Return the 2009 program with these of its `BUGS`, under a name that lists them. It is not
-    registered yet. For more than a few bugs, that name is too long: use `program_2009`.
+    """Like `program_2009`, but name the unregistered protocol after its bugs. For more than a few
+    bugs that name is too long, so use `program_2009`.
     """
     chosen = _checked(bugs)
     name = "-and-".join(("paxos-2009-with", *chosen)) if chosen else "paxos-2009-correct"
