@@ -26,6 +26,7 @@ _PHRASES: dict[str, dict[str, object]] = {
     "acceptors and leaders": {"acceptors": 3, "leaders": 2, "nodes": None},
     "failed_acceptors": {"failed_acceptors": 1},
     "failed_nodes": {"failed_nodes": 1},
+    "failed_for": {"failed_for": "1ms"},
     "a later failed_at": {"failed_at": "700ms"},
     "nodes": {"nodes": 5},
     "max_in_flight": {"max_in_flight": "all"},
@@ -98,7 +99,7 @@ class Command:
     def printed_commands(self) -> Iterator[tuple[str, "Command"]]:
         """Yield each command that it prints, with its title."""
         for title, line in re.findall(r"(?m)^(\w.*?)(?::\n)?  +(paxos-des .*)", self.text):
-            yield title, Command.of_line(line)
+            yield title, Command.of_line(line.replace("--step N", "--step 1"))
 
 
 def settings_advised(sentence: str) -> Iterator[dict[str, object]]:
