@@ -92,9 +92,15 @@ def _sets(kind: type, name: str) -> bool:
 
 
 def _assigns(code: CodeType, name: str) -> bool:
-    """Whether a method assigns a name on its first argument."""
+    """Whether a method assigns a name on its first argument. `self.x = [*self.x, item]` and
+    `self.x += items` do not count, because they need the inherited value.
+    """
+    read_line = -1
     for load, store in pairwise(dis.get_instructions(code) if name in code.co_names else ()):
         owner = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)
-        if (store.opname, store.argval, owner) == ("STORE_ATTR", name, code.co_varnames[:1]):
-            return True
+        line = (store.positions and store.positions.lineno) or 0
+        if (store.argval, owner) == (name, code.co_varnames[:1]):
+            if store.opname == "STORE_ATTR" and read_line < line:
+                return True
+            read_line = line
     return False

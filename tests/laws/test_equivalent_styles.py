@@ -128,11 +128,12 @@ def test_a_check_finds_the_bug_and_passes_the_fix_in_any_style(define, name, pla
     [
         ["self.invariants = []", "self.invariants.append(intact)"],
         ["self.invariants = [*self.invariants, intact]"],
+        ["self.eventually = [*self.eventually, intact]"],
         ["self.invariants += (intact,)"],
         ["self.invariants = [lambda nodes: intact([self])]"],
     ],
 )
-def test_a_node_can_build_its_list_of_invariants(define, lines):
+def test_a_node_can_build_its_list_of_checks(define, lines):
     assert run_of(define(in_init(*lines))).verdict == "violated"
     assert run_of(define(in_init(*lines), has_bug=False)).ok
 
@@ -236,6 +237,16 @@ def test_a_run_of_one_other_check_keeps_its_digest(define):
 )
 def test_explore_evaluates_an_invariant_or_says_that_it_did_not(define, source, has_bug, verdict):
     assert explore(Scenario(protocol=define(source, has_bug=has_bug), **SMALL)).verdict == verdict
+
+
+def test_a_search_is_unknown_if_only_some_schedules_leave_a_check_unevaluated(define):
+    source = LATE.format("invariants", "[intact] if self.chance('late', 0.5) else []")
+    scenario = Scenario(protocol=define(source, has_bug=False), **SMALL)
+
+    report = fuzz(scenario, seeds=range(8), strategy="random-delays", jobs=1)
+
+    assert 0 < report.unknown < report.schedules
+    assert (report.verdict, report.unevaluated) == ("unknown", ("intact",))
 
 
 ON_INSTANCE = {

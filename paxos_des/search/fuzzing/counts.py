@@ -65,6 +65,7 @@ def _count_further_findings(report: FuzzReport, chunk: Chunk, stop: int) -> None
 def _add_flags(report: FuzzReport, flags: dict[str, Counter[str]]) -> None:
     report.unanswered = flags["unanswered"].total()
     report.skipped, report.reached = flags["skipped"], flags["reached"]
+    report.unevaluated = tuple(sorted(+flags["unevaluated"]))
     progress = flags["progress"]
     report.checked_for_liveness = progress["checked"]
     report.never_responded = bool(progress["requests"] and not progress["responses"])

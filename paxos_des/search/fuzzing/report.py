@@ -128,6 +128,8 @@ class FuzzReport:
     first_late: StuckSchedule | None = None  # the first late schedule
     sizes: dict[str, Counter[int]] = field(default_factory=dict)
     """Schedule counts by group and group size."""
+    unevaluated: tuple[str, ...] = field(default=(), kw_only=True)
+    """The invariants and `eventually` conditions that some schedule could not evaluate."""
     advisory_runs: Counter[int] = field(default_factory=Counter, kw_only=True)
     """By cluster size: number of [advisory runs](fuzzing.md#cluster-sizes)."""
     advisory_violations: dict[int, AdvisoryViolation] = field(default_factory=dict, kw_only=True)
@@ -434,13 +436,15 @@ class FuzzReport:
         """The verdict: "violated" if a failure could be replayed. "unknown" if failures were found
         but none replayed, a schedule is not reproducible, there are `errors`, every schedule is
         unknown, an explicitly selected check never ran or got `stuck`, a required mark was never
-        reached, or the search was interrupted. Otherwise "ok".
+        reached, a declared check is `unevaluated`, or the search was interrupted. Otherwise "ok".
         """
         if self.bugs:
             return "violated"
         is_skipped = any(self.skipped[check] == self.schedules for check in self.named_checks)
         is_skipped |= bool(self.stuck and {*self.named_checks} & {*deadline_checks(self.scenario)})
-        is_open = is_skipped or self.never_reached or self.ended == "interrupted"
+        is_open = (
+            is_skipped or self.unevaluated or self.never_reached or self.ended == "interrupted"
+        )
         is_unknown = self.violated or self.difference or self.errors or is_open
         return "unknown" if is_unknown or self.unknown == self.schedules else "ok"
 

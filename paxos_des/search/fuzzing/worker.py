@@ -13,8 +13,9 @@ from typing import Annotated, Any
 import msgspec
 
 from paxos_des.checks.check import Verdict
+from paxos_des.checks.suite import INVARIANTS
 from paxos_des.cluster.attempt import Attempt
-from paxos_des.cluster.check_selection import deadline_checks, with_something_chosen
+from paxos_des.cluster.check_selection import deadline_checks, known_checks, with_something_chosen
 from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
@@ -374,6 +375,7 @@ class Worker:
         return {
             "unanswered": ["requests"] if attempt.unanswered and not attempt.violation else [],
             "progress": _progress_flags(attempt),
+            "unevaluated": _unevaluated(attempt),
             "skipped": self._skipped(attempt),
             "reached": attempt.reached,
             "sizes": [f"{group} {len(names)}" for group, names in attempt.scenario.groups.items()],
@@ -467,6 +469,12 @@ class Worker:
 
     def _request(self, seed: int) -> RunRequest:
         return RunRequest.of(self._config.scenario, seed=seed, checks=self._config.checks)
+
+
+def _unevaluated(attempt: Attempt) -> list[str]:
+    """Return the unknown checks that only the run has revealed: see `InstanceChecks`."""
+    known = (*known_checks(attempt.scenario), INVARIANTS) if attempt.reasons else ()
+    return [check for check in attempt.reasons if check not in known]
 
 
 def _progress_flags(attempt: Attempt) -> Iterator[str]:
