@@ -133,7 +133,7 @@ class CommonKeys:
     """
     failed_for_us: Duration | None = None
     """How long after `failed_at` the failed nodes resume, with their state intact. With `none`,
-    they stay down permanently.
+    they stay down unless a `heal` fault or a nemesis that you chose revives them.
     """
     failed_order: Literal["index", "nearest", "farthest", "random"] = "index"
     """Which nodes of a group fail: those with the lowest `index`; those `nearest` to the first

@@ -208,7 +208,7 @@ def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
         if not is_written(kind.on_message) and (
             code_of(kind).may_use("start_process") or uses_env(kind)
         ):
-            why = "it has no on_message, and none of its processes has called receive"
+            why = "it has no on_message, and none of its processes has waited for a receive"
             yield Doubt(f"a message to {kind.__name__}", why, partial(_reads_its_inbox, kind))
 
 
