@@ -165,6 +165,7 @@ With Paxos, `in-order-apply` and `linearizability` need a `state_machine`. Witho
 `durability` checks the responses instead, and `exactly-once` is listed as `not checked`.
 
 `liveness` needs a `liveness_deadline`, and is not checked if the nemesis is unbounded.
+`linearizability` needs a response, and `agreement` needs a log that nodes share.
 
 The [2009 program](../gallery.md) has additional checks:
 

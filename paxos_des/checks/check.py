@@ -18,6 +18,10 @@ Verdict = Literal["ok", "violated", "unknown", "not checked"]
 selected, or the scenario has nothing that it could judge; a run's verdict ignores it.
 """
 
+INVARIANTS = "invariants"
+"""The check of the invariants that nodes set on themselves. It exists only in runs with some. The
+message of its violation starts with the name of the function and a colon."""
+
 Observers = Mapping[type, Callable[[Any], None]]
 """The functions of a check that are called with trace entries. The keys select the entries:
 
@@ -99,7 +103,7 @@ def _with_error(violation: Violation, error: str, call: str) -> Violation:
 
 def saved_violation(check: str, message: str, time_us: int) -> Violation:
     """Return the violation of which a failure file has these three fields."""
-    text = message.partition(": ")[2] if check == NoErrors.name else message
+    text = message.partition(": ")[2] if check in (NoErrors.name, INVARIANTS) else message
     found = _CALL_AT_END.fullmatch(text)
     error, call = found.groups() if found else (text, "")
     return _with_error(Violation(check, message, time_us, ()), error, call)
@@ -179,6 +183,8 @@ class NoErrors(Check):
             message = f"{entry.error} ({call})" if call else entry.error
             if self.name == NoErrors.name:
                 message = f"{', '.join(filter(None, (entry.node, entry.handler)))}: {message}"
+            elif self.name == INVARIANTS:
+                message = f"{entry.handler}: {message}"
             violation = Violation(self.name, message, entry.time_us, (entry.index,))
             self.violation = _with_error(violation, entry.error, call)
             self.on_violation()

@@ -6,6 +6,7 @@ from typing import Any, Literal, NamedTuple
 
 from paxos_des.checks.agreement import Agreement, LearnedValues, NeverUnlearned, SomethingChosen
 from paxos_des.checks.check import (
+    INVARIANTS,
     Check,
     CheckContext,
     NoErrors,
@@ -50,8 +51,6 @@ LAWS = ("one-value-per-ballot", "true-promises", "safe-proposals", "learned-vote
 """The checks that take their place in `safety`. They run only if they are selected."""
 SAFETY = "safety"
 """The name for all checks that every safe variant of a protocol passes."""
-INVARIANTS = "invariants"
-"""The check of the invariants that nodes set on themselves. It exists only in runs with some."""
 _SEVERITY: tuple[Verdict, ...] = ("not checked", "ok", "unknown", "violated")
 
 

@@ -203,6 +203,7 @@ class Cluster:
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
         self.roster.clients = frozenset(prepared.topology.clients)
         self.roster.has_old_inboxes = scenario.inbox_rules == "v1"
+        self.roster.has_own_roles = protocol.has_own_roles
         self.roster.restores_early = protocol.has_own_roles and scenario.role_rules != "v1"
         program_hooks().prepare(self)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role

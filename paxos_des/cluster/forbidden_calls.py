@@ -59,13 +59,17 @@ class _ModuleGuards(NamedTuple):
     names: Namespace
     guards: dict[str, Any]
     originals: tuple[tuple[str, Any], ...]  # a `Program` would replace the functions in a dict
-    functions: tuple[Any, ...]  # those of `originals`
+    functions: object  # what `read` returns for `originals`
+    read: Callable[[Namespace], object]
 
-    @property
-    def is_current(self) -> bool:
-        """Whether no mock has begun or ended since the guards were made."""
-        present = tuple(map(self.names.get, self.guards))
-        return present == self.functions or tuple(map(_original, present)) == self.functions
+    def is_mocked_differently(self) -> bool:
+        """Return whether a mock has begun or ended since the guards were made."""
+        try:
+            if self.read(self.names) == self.functions:
+                return False
+        except KeyError:
+            return True
+        return any(_original(self.names.get(name)) is not old for name, old in self.originals)
 
 
 class _StandardGuards(NamedTuple):
@@ -92,7 +96,7 @@ class ForbiddenCalls:
 
     def __enter__(self) -> None:
         with _LOCK:
-            if not all(module.is_current for module in self._standard):
+            if any(map(_ModuleGuards.is_mocked_differently, self._standard)):
                 self._find_guards()
             self._install()
             _INSTALLED[self] = None
@@ -141,8 +145,9 @@ def _guards_for(_addresses: tuple[int, ...]) -> _StandardGuards:
                 guards[name] = _guarded(function, module, name, instead)
                 by_address[_address(function)] = by_address[_address(guards[name])] = guards[name]
         originals = tuple((name, guard.__wrapped__) for name, guard in guards.items())
-        functions = tuple(map(itemgetter(1), originals))
-        modules.append(_ModuleGuards(vars(module), guards, originals, functions))
+        read = itemgetter("__name__", *guards)  # with two keys, the result is always a tuple
+        functions = read(vars(module) | dict(originals))
+        modules.append(_ModuleGuards(vars(module), guards, originals, functions, read))
     return _StandardGuards(tuple(modules), by_address)
 
 

@@ -8,10 +8,10 @@ if that check is selected.
 from collections.abc import Callable
 from typing import Any
 
-from paxos_des.checks.check import NoErrors, Unevaluated
+from paxos_des.checks.check import INVARIANTS, NoErrors, Unevaluated
 from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.linearizability.checker import Linearizability
-from paxos_des.checks.suite import INVARIANTS, Suite
+from paxos_des.checks.suite import Suite
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
 from paxos_des.cluster.eventually_watch import EventuallyWatch

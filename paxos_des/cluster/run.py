@@ -314,6 +314,7 @@ class Run:
         self.verdicts: dict[str, Verdict] = suite.verdicts
         self.reasons: dict[str, str] = suite.reasons(self.verdicts)
         self.gap: str | None = suite.gap
+        self._instance_invariants = [function.__name__ for function in roster.check_names]
         self._unevaluated = suite.unevaluated
         if "violated" in self.verdicts.values():
             repeat = partial(self._simulate, "nothing")

@@ -95,8 +95,8 @@ class Node:
     ----------
     invariants
         Functions called with the running nodes after every event and at the end of the run. They
-        raise an exception to report a violation. An optional second parameter receives a dict that
-        persists for the whole run.
+        raise an exception to report a violation. An optional second parameter, `seen`, receives a
+        dict that persists for the whole run.
     eventually
         Like `invariants`, but must [hold eventually](../liveness.md#eventual-properties).
     must_reach

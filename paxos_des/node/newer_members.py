@@ -102,5 +102,6 @@ def _assigns(code: CodeType, name: str) -> bool:
         if (store.argval, owner) == (name, code.co_varnames[:1]):
             if store.opname == "STORE_ATTR" and read_line < line:
                 return True
-            read_line = line
+            if store.opname == "LOAD_ATTR":
+                read_line = line
     return False

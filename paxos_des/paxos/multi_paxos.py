@@ -12,8 +12,8 @@ from typing import Any, Self
 
 import msgspec
 
-from paxos_des.checks.check import Check, CheckContext, VoterSet
-from paxos_des.checks.suite import CHECKS, INVARIANTS, LAWS, Selection
+from paxos_des.checks.check import INVARIANTS, Check, CheckContext, VoterSet
+from paxos_des.checks.suite import CHECKS, LAWS, Selection
 from paxos_des.cluster.workload import workload_of
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId, client_name, index_of

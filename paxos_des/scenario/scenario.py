@@ -826,7 +826,7 @@ def with_keywords(
     if protocol is not None:
         follow_edits(protocol, caller)
     elif isinstance(given, Scenario):
-        if given._origin is not None:
+        if given._origin is not None and not given._origin.given:
             follow_edits(given.protocol, caller, may_reload=False)
     else:
         given = as_scenario(given)

@@ -69,7 +69,8 @@ class SourceFile:
             case ast.Subscript() | ast.Match() | ast.Assign([ast.Tuple() | ast.List()]):
                 use = Use.TAKEN_APART
             case ast.Attribute(attr=name) if not name.startswith("_"):  # `_replace` makes a wait
-                use = Use.TAKEN_APART
+                # A SimPy event that gets a callback, or is polled, needs no `yield`.
+                use = Use.PASSED_ON if name in ("callbacks", "processed") else Use.TAKEN_APART
             case ast.Return() | ast.Lambda():
                 use = Use.RETURNED
             case ast.IfExp() | ast.BoolOp():

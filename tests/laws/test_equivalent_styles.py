@@ -25,6 +25,11 @@ def bare(function):
         return function(*arguments, **options)
     return wrapper
 
+class Decorator:
+    def __init__(self, function): self.function = function
+    def __call__(self, *arguments): return self.function(*arguments)
+    def __get__(self, node, kind): return self if node is None else partial(self.function, node)
+
 def wrapped(function):
     return wraps(function)(bare(function))
 
@@ -167,6 +172,8 @@ UNEVALUATED = [
     (in_init("self.invariants = intact"), "must be a list"),
     (in_init("self.invariants = [partial(intact)]"), "must be a list"),
     ("class A: model, operations = constant, [1]\nclass Member(Base, A): pass", "first base class"),
+    (in_init("self.invariants = iter([intact])"), "not an iterator"),
+    ("class A: invariants = property(lambda _: [intact])\nclass Member(Base, A): pass", "hides"),
     (LATE.format("model", "constant"), "set too late"),
     (LATE.format("eventually", "[intact]"), "set too late"),
     (in_init("self.eventually = [lambda nodes: intact([self])]"), "closures"),
@@ -207,11 +214,13 @@ def test_a_second_model_makes_the_verdict_unknown(define):
         "class A: model = staticmethod(lambda size: size)\nclass Member(Base, A): pass",
         in_init("assert self.env == 1")
         + "\n def __getattr__(self, name): return getattr(OWN, name)",
+        "class A:\n def invariants(self): pass\nclass Member(Base, A): pass",
+        in_init("if not hasattr(self, 'env'): self.env = {}", "self.env['key'] = 1"),
         in_init("self.model = {}", "self.eventually = 5"),
         in_init("self.model = constant", "self.model(1, 2)"),
         in_init("self.eventually = [intact]", "for call in self.eventually: call([])"),
     ],
-    ids=range(7),
+    ids=range(9),
 )
 def test_replaced_checks_and_a_nodes_own_data_are_not_evaluated(define, source):
     assert run_of(define(source)).ok
@@ -282,6 +291,7 @@ LEADERS = [
     f"@bare\n def on_request(self, request): {ANSWERS_EARLY} super().on_request(request)",
     f"""def on_request(self, request): {ANSWERS_EARLY} self.admit(request)
  def admit(self, request): Leader.on_request(self, request)""",
+    f"@Decorator\n def on_request(self, request): {ANSWERS_EARLY} super().on_request(request)",
     f"""def on_request(self, request): {ANSWERS_EARLY} super().on_request(request)
  def retry(self, request): self.on_request(request)""",
     f"""def on_request(self, request): {ANSWERS_EARLY} self.admit(request)

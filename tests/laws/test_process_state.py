@@ -170,3 +170,26 @@ def test_only_a_likely_override_that_never_runs_leaves_a_fix_in_doubt(file, meth
     file.write_text(FORGETFUL.format(method))
 
     assert replay_failure("failure.json").verdict == verdict
+
+
+CHECKED = """from paxos_des import Node
+def small(nodes):
+    assert len(nodes) < {}
+def other(nodes):
+    pass
+class Member(Node):
+    def on_start(self):
+        self.invariants = [{}]
+"""
+
+
+@pytest.mark.parametrize(
+    ("listed", "verdict"), [("small", "ok"), ("other", "unknown"), ("", "unknown")]
+)
+@pytest.mark.usefixtures("few_similar_runs")
+def test_removing_an_instance_invariant_is_no_fix(file, listed, verdict):
+    file.write_text(CHECKED.format(1, "small"))
+    simulate(Scenario(protocol=file.name)).save("failure.json")
+    file.write_text(CHECKED.format(9, listed))
+
+    assert replay_failure("failure.json").verdict == verdict

@@ -3,7 +3,7 @@ class that another base class hides.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from functools import partial
+from functools import cached_property, partial
 from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
@@ -22,7 +22,7 @@ class Declared(NamedTuple):
     """One function in one of the `ATTRIBUTES`."""
 
     attribute: str
-    function: Callable[..., Any]
+    function: Any  # None if it is not known, as for a property
     obstacle: str | None = None  # why it cannot be evaluated
 
     @property
@@ -30,6 +30,8 @@ class Declared(NamedTuple):
         """The name that its check would have if the class declared it."""
         if self.attribute == "model":
             return "linearizability"
+        if self.function is None:
+            return f"self.{self.attribute}"
         function = getattr(self.function, "func", self.function)  # of a `partial`
         return invariant_name(function if hasattr(function, "__name__") else type(function))
 
@@ -43,6 +45,12 @@ def declared_on_instance(node: Node) -> Iterator[Declared]:
     kind, attributes = type(node), vars(node)
     for attribute in ATTRIBUTES:
         value = attributes.get(attribute)
+        if (
+            isinstance(value, Iterator)
+            and attribute != "model"
+            and not reads_member(kind, attribute)
+        ):
+            yield Declared(attribute, None, f"self.{attribute} must be a list, not an iterator")
         for function in _functions_in(value):
             if function in _functions_in(getattr(kind, attribute, None)):
                 continue
@@ -109,13 +117,21 @@ def hidden_in(kind: type[Node]) -> tuple[Declared, ...]:
             if is_of_package(first):
                 advice = f"make {base.__name__} the first base class"
             obstacle = f"{first.__name__}.{attribute} hides {base.__name__}.{attribute} ({advice})"
-            members = _functions_in(getattr(base, attribute, None))
-            functions = [one for one in members if has_check_signature(attribute, one)]
+            functions = _checks_in(attribute, getattr(base, attribute, None))
             if functions and not reads_member(kind, attribute):
                 hidden += (
                     Declared(attribute, one, obstacle) for one in functions if one not in visible
                 )
     return tuple(hidden)
+
+
+def _checks_in(attribute: str, member: object) -> list[Callable[..., Any] | None]:
+    """Return the checks in a member of a class. A method named `invariants` is only a helper."""
+    if attribute == "invariants" and isinstance(member, property | cached_property):
+        return [None]
+    if attribute != "model" and callable(member):
+        return []
+    return [one for one in _functions_in(member) if has_check_signature(attribute, one)]
 
 
 def is_same_function(first: object, second: object) -> bool:

@@ -8,7 +8,7 @@ Only the code tells that. Where it leaves a doubt, the answer is the one that te
 from collections.abc import Callable, Mapping
 from collections.abc import Set as AbstractSet
 from dis import opmap
-from inspect import iscoroutinefunction, isfunction, isgeneratorfunction
+from inspect import iscoroutinefunction, isfunction, isgeneratorfunction, ismethoddescriptor
 from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
@@ -71,7 +71,10 @@ def _is_run_a_helper(kind: type) -> bool:
 def _has_method(kind: type, name: str, arguments: int) -> bool:
     if not any(name in vars(one) for one in kind.__mro__ if not is_of_package(one)):
         return False
-    return accepts(getattr(kind, name), 1 + arguments)
+    method = getattr(kind, name)
+    # `inspect` finds no signature for a decorator that is written as a class.
+    is_decorator = ismethoddescriptor(method) and not hasattr(method, "__wrapped__")
+    return (is_decorator and callable(method)) or accepts(method, 1 + arguments)
 
 
 def wakes_loops(kind: type) -> bool:

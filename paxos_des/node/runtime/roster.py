@@ -54,6 +54,7 @@ class Roster:
         self.has_recovery = False  # a node has called `begins_recovery`
         self.awaiting_requests: set[NodeId] = set()  # they have called `receive(Request)`
         self.with_requests: set[NodeId] = set()  # their inbox has had one
+        self.has_own_roles = False  # a user's `__init__` may run before its node has a host
         self.restores_early = False  # the `__init__` of a user's role may read the storage
         self.has_old_inboxes = False  # see the key `inbox_rules`
         self.of_programs: Any = None  # only the `ProgramHooks` know what it is

@@ -77,7 +77,7 @@ class Runtime:
         self.timer_names = TimerNames()
         self.watched = WatchedValues()
         self._at_once = (0, 0)  # at which time how many timers of 0 s were set
-        if roster.params or (kept and roster.restores_early):
+        if roster.params or roster.has_own_roles:
             self.node = copy_context().run(self._create, create, kept)
         else:
             self.node = self._create(create)
@@ -89,11 +89,9 @@ class Runtime:
             GIVEN_PARAMS.set(roster.params)
         if kept and roster.restores_early:
             KEPT_WRITES.set(kept)
-        token = CREATING_HOST.set(self)
-        try:
-            node = create()
-        finally:
-            CREATING_HOST.reset(token)
+        if roster.has_own_roles:
+            CREATING_HOST.set(self)
+        node = create()
         # Whether this package defines the class of the node, and so there are no mistakes to find.
         self.is_ours = is_of_package(type(node) if isinstance(node, Node) else node)
         if not isinstance(node, Node):

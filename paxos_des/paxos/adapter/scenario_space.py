@@ -63,6 +63,8 @@ def paxos_space(fixed: Keys) -> Space:
     failed = fixed.get("failed_leaders", 0)
     may_lease = _may_lease(fixed)
     short_runs = _short_runs(fixed, _timeout_unit_us(fixed))
+    # With the user's slow links, requests could queue behind a small window until the deadline.
+    is_tight = 0 < (fixed.get("liveness_deadline_us") or 0) < DEADLINE_MIN * _timeout_unit_us(fixed)
     return space | {
         "acceptors": _acceptors(fixed, change_every_us=20 * pace_us),
         "standby": Aspect([{}], [{"standby_acceptors": count} for count in (1, 2, 3, 5, 10)]),
@@ -73,7 +75,7 @@ def paxos_space(fixed: Keys) -> Space:
         "phase1": values_of("phase1", ("stable", "per-slot")),
         "elections": _elections(fixed),
         "first contact": values_of("first_contact", ("own", "spread")),
-        "window": values_of("window", (100, 100, 2)),
+        "window": values_of("window", (100,) if is_tight else (100, 100, 2)),
         "batches": values_of("batch_size", (1, 1, 1, 3)),
         "state machine": Aspect([{}, *_STATE_MACHINES], space["state machine"].spares),
         "snapshots": values_of("snapshot_interval", ("never", "never", 2)),

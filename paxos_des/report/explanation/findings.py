@@ -3,8 +3,7 @@
 from collections.abc import Iterator, Sequence
 from itertools import islice
 
-from paxos_des.checks.check import Violation
-from paxos_des.checks.suite import INVARIANTS
+from paxos_des.checks.check import INVARIANTS, Violation
 from paxos_des.cluster.check_selection import deadline_checks, is_final_check
 from paxos_des.report.differences import value_at
 from paxos_des.report.explanation import proof

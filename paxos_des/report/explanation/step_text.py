@@ -24,6 +24,7 @@ from paxos_des.report.explanation.step_words import StepWords, name_for
 from paxos_des.report.explanation.subject import RequestId, Subject
 from paxos_des.report.snapshots import ValuePath, is_variable, opened, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
+from paxos_des.report.steps.tracer import FunctionCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import truncate
 from paxos_des.sim.describe import format_duration
@@ -127,7 +128,7 @@ class StepWriter:
         for event in call.outputs:
             if type(event) is ErrorEvent and (found is None or event.index in found.evidence):
                 line = self.line(call) if event.check == "no-exceptions" else None
-                where = f"{_raising_code(call)} ({line})" if line else ""
+                where = f"{_raising_code(call, line)} ({line})" if line else ""
                 yield f"✗ {self.words.error(event)}{where}"
 
     def _inbox(self, call: HandlerCall) -> Iterator[str]:
@@ -156,6 +157,8 @@ class StepWriter:
                 is_earlier_round = setter.sent and setter.number < last_shown
                 if setter not in self._found.calls and not is_earlier_round:
                     held.setdefault(setter, place.path[0])
+                if place.path[0] in setter.ended:  # before, the name belonged to another process
+                    break
         for setter in sorted(held, key=lambda setter: setter.number)[-_NAMED_MAX:]:
             for receiver in (setter, *setter.taken[-_VARIANTS_MAX:]):
                 if receiver.envelope is not None:
@@ -328,9 +331,20 @@ class StepWriter:
         return "delayed" if is_missing and end_us - sent.time_us > _SLOW * self._usual_us else ""
 
 
-def _raising_code(call: HandlerCall) -> str:
+def _raises_at(call: FunctionCall, place: str) -> bool:
+    """Return whether a function, or one that it calls, raises an exception at `file.py:line`."""
+    for line in call.lines if call.ends == "raises" else ():
+        is_here = line.error and place.endswith(f":{line.statement.first}")
+        if is_here or any(_raises_at(inner, place) for inner in line.calls):
+            return True
+    return False
+
+
+def _raising_code(call: HandlerCall, place: str) -> str:
     """Return the words for the innermost statement from which an exception has ended a step."""
     code, calls = "", [one for one in call.code.calls if not one.is_check]
+    # An exception passes from a child process to its parent, so start with the one that raised it.
+    calls = [one for one in calls if _raises_at(one, place)] or calls
     while raising := next((one for one in reversed(calls) if one.ends == "raises"), None):
         line = next((one for one in reversed(raising.lines) if one.error), None)
         if line is None:

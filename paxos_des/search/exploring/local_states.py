@@ -109,7 +109,7 @@ class LocalStates:
         roster = self._cluster.roster
         new = Roster(roster.names, roster.horizon_us, roster.params)
         new.links, new.may_have_logs = roster.links, roster.may_have_logs
-        new.restores_early = roster.restores_early
+        new.restores_early, new.has_own_roles = roster.restores_early, roster.has_own_roles
         return new
 
     def unseen(self) -> Iterator[str]:

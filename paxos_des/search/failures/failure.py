@@ -29,8 +29,8 @@ from typing import Annotated, Any
 import msgspec
 from msgspec import Meta
 
-from paxos_des.checks.check import NoErrors, Violation, saved_violation
-from paxos_des.checks.suite import CHECKS, CLASSIC, INVARIANTS, LAWS, SAFETY
+from paxos_des.checks.check import INVARIANTS, NoErrors, Violation, saved_violation
+from paxos_des.checks.suite import CHECKS, CLASSIC, LAWS, SAFETY
 from paxos_des.cluster.check_selection import (
     checks_of,
     current_checks,

@@ -8,7 +8,7 @@ from functools import partial
 from itertools import chain, islice
 from pathlib import Path
 
-from paxos_des.checks.check import Verdict, Violation
+from paxos_des.checks.check import INVARIANTS, Verdict, Violation
 from paxos_des.cluster.check_selection import (
     HISTORY_CHECKS,
     deadline_checks,
@@ -195,7 +195,7 @@ def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
     reason = f"{check} is not violated in this run"
     if not run.finished:
         reason += f", up to its horizon of {format_duration(run.scenario.horizon_us)}"
-    if not (has_passed := run.verdicts[check] == "ok"):
+    if not (has_passed := run.verdicts.get(check) == "ok"):
         reason += f", but {run.reasons.get(check, 'it had nothing to check')}"
     with suppress(RunTooLongError, ScenarioError):  # the verdict does not need the longer run
         longer = run if keeps_horizon else _longer(failure, run)
@@ -439,6 +439,10 @@ def _why_undecided(failure: Failure, run: Run, others: OtherBugs) -> str | None:
 
 def _why_not_judged(failure: Failure, run: Run, others: OtherBugs) -> str | None:
     """Return why a check cannot judge the code where it had failed; None if it can."""
+    if failure.check == INVARIANTS:
+        function = failure.message.partition(": ")[0]
+        if function not in run._instance_invariants:
+            return f"{function} is no longer in self.invariants, so the fix is not confirmed"
     check, verdict = failure.check, run.verdicts[failure.check]
     if verdict == "unknown":
         return f"{check} is no longer violated, but {run.reasons[check]}"
@@ -454,7 +458,7 @@ def _why_not_judged(failure: Failure, run: Run, others: OtherBugs) -> str | None
 def _has_passed(run: Run, check: str) -> bool:
     # Invariants and exceptions are judged even if no request is answered and nothing is learned.
     is_empty = run.verdicts.get("something-chosen") == "unknown" and check in HISTORY_CHECKS
-    return run.verdicts[check] == "ok" and not is_empty
+    return run.verdicts.get(check) == "ok" and not is_empty
 
 
 def _what(violation: Violation) -> str:

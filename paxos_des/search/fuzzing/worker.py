@@ -12,8 +12,7 @@ from typing import Annotated, Any
 
 import msgspec
 
-from paxos_des.checks.check import Verdict
-from paxos_des.checks.suite import INVARIANTS
+from paxos_des.checks.check import INVARIANTS, Verdict
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import deadline_checks, known_checks, with_something_chosen
 from paxos_des.cluster.guard.dropped_calls import watching_calls

@@ -396,3 +396,25 @@ def test_a_stalled_run_says_which_process_waits_without_a_timeout():
     run = simulate(Scenario(protocol=Stalled, nodes=1, requests=1, liveness_deadline="1s"))
 
     assert "serve waits for Ping or Pong at test_node_env.py" in " ".join(run.explain().split())
+
+
+@pytest.mark.filterwarnings("error")
+def test_an_event_with_a_callback_is_not_a_forgotten_yield():
+    class Callback(Node):
+        def on_start(self):
+            self.receive(Ping).callbacks.append(lambda _: self.learned(0, "ping"))
+            self.send(self.name, Ping())
+
+    assert simulate(alone(Callback)).ok
+
+
+def test_an_explanation_quotes_the_child_process_that_raised():
+    class Parent(Node):
+        def run(self):
+            yield self.env.process(self.child())
+
+        def child(self):
+            yield self.env.timeout(0.1)
+            raise KeyError
+
+    assert "raises KeyError in `raise KeyError`" in simulate(alone(Parent)).explain()
