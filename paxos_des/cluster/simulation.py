@@ -135,7 +135,7 @@ class Simulation:
 
     def _run_to_missed_deadline(self, liveness: Liveness) -> None:
         """Look at the deadline whenever the time has doubled. A run that ends there is the run of
-        the scenario with that horizon.
+        the scenario with that horizon. It first looks at 2 * (fault period + deadline).
         """
         scenario, cluster, env = self.scenario, self.cluster, self.env
         if scenario.has_script or scenario.random_failures or scenario.has_timed_failures:
