@@ -71,7 +71,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         if is_trial():
             return violation
         is_explained = self.details.startswith(self.violation.check)
-        return self.details if is_explained else f"{violation}\n\n{self.details}"
+        return (self.details if is_explained else f"{violation}\n\n{self.details}").rstrip()
 
     def __reduce__(self) -> tuple[object, ...]:
         # A run may refer to classes that the receiving process cannot import.

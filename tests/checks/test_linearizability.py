@@ -87,6 +87,9 @@ def assert_agrees_with_brute_force(seeds: Collection[int]) -> None:
             assert_is_counterexample(history, set(result.counterexample), model, seed)
 
         entries = entries_of(history, chance, model, 6)
+        if all(operation.completed is None for operation in history):
+            assert observe(Linearizability(model), entries).verdict == "not checked", seed
+            continue
         assert observe(Linearizability(model), entries).verdict == verdict, seed
         alone = observe(Linearizability(model, history_max=0), entries).verdict
         assert alone in ("ok" if is_right else "unknown", "unknown"), (seed, history)
@@ -133,6 +136,8 @@ def test_they_agree_with_brute_force_if_operations_end_at_their_timeout() -> Non
         if verdict == "violated":
             assert_is_counterexample(history, set(result.counterexample), model, seed)
         entries = entries_of(history, chance, model, 3)
+        if all(operation.completed is None for operation in history):
+            verdict = "not checked"
         assert observe(Linearizability(model, timed_out="ended"), entries).verdict == verdict, seed
         decisive += observe(Linearizability(model), entries).verdict != verdict
     assert decisive > len(seeds) / 100

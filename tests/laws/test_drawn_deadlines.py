@@ -83,3 +83,10 @@ def test_fuzz_has_aggressive_timeouts_only_without_a_deadline(keys):
 @given(runs(scenarios(liveness_deadline="10s")))
 def test_paxos_makes_progress_in_generated_examples(run):
     assert run.verdict == "ok"
+
+
+@pytest.mark.parametrize(("deadline", "windows"), [("3s", {100}), ("60s", {2, 100})])
+def test_a_small_window_is_generated_only_if_the_deadline_leaves_time_to_queue(deadline, windows):
+    fitter = Fitter({"delay": "uniform 10ms 80ms", "liveness_deadline": deadline})
+
+    assert {draw_scenario(fitter, seed).window for seed in range(12)} == windows

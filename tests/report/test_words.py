@@ -49,7 +49,7 @@ def test_explanation_and_schedule_each_fit_on_a_screen_apart_from_further_faults
     for failure in (duel_failure(), hostile, *supposed_failures()):
         page, explanation = failure_page(failure), failure.explain().splitlines()
         lines = page[page.index("\nscenario  ") :].splitlines()
-        assert len(explanation) <= 50
+        assert len(explanation) <= 45
         short = re.sub(r"\n ?\d{2,}  .*(\n {5}.*)*", "", "\n".join(lines))
         assert len(short.splitlines()) <= (150 if failure is hostile else 50)
         assert all(line.isprintable() for line in (*page.splitlines(), *explanation))

@@ -39,7 +39,6 @@ class BallotReader(Reader):
         self.truncated_below: defaultdict[NodeId, Slot] = defaultdict(int)
         # By leader and ballot: the votes that each promise reported.
         self.reported: defaultdict[tuple[NodeId, str], dict[NodeId, Any]] = defaultdict(dict)
-        self.proposed: dict[tuple[NodeId, str, Slot], Any] = {}
         self.led: set[tuple[str, Slot | None]] = set()
         self._readers |= {
             "deliver": self._read_message,
@@ -52,10 +51,6 @@ class BallotReader(Reader):
         self._known_votes: set[tuple[NodeId, Slot, str]] = set()
         for entry in entries:
             self._note_votes(entry)
-            message = entry.get("message")
-            if isinstance(message, dict) and message.get("type") == "Accept":
-                key = entry["node"], format_ballot(message["ballot"]), message["slot"]
-                self.proposed.setdefault(key, message["value"])
 
     def _note_votes(self, entry: Entry) -> None:
         """Record a vote that an acceptor sends before the trace shows it on disk."""
@@ -171,13 +166,15 @@ class BallotReader(Reader):
             self._add(row, "chosen", *text, slot=slot)
 
     def _read_election(self, row: int, entry: Entry) -> None:
-        """Add how a leader completed phase 1: what was reported to it, and what it proposes."""
+        """Add how a leader completed phase 1, and which votes were reported to it."""
         leader, ballot, slot = entry["node"], format_ballot(entry["ballot"]), entry.get("slot")
         promises = counted_acceptors(entry.get("promises", ()))
         reported = self.reported[leader, ballot]
-        votes = [
-            (name, vote) for name in dict.fromkeys(promises) for vote in reported.get(name, ())
-        ]
+        by_vote: dict[str, tuple[list[NodeId], Any]] = {}
+        for name in dict.fromkeys(promises):
+            for vote in reported.get(name, ()):
+                by_vote.setdefault(repr(vote), ([], vote))[0].append(name)
+        votes = list(by_vote.values())
         first = entry.get("from_slot")
         every = f" from slot {first} on" if first else ""
         where = every if slot is None else f" in slot {slot}"
@@ -187,16 +184,14 @@ class BallotReader(Reader):
         text = [f"{leader} completes phase 1 of {again}{ballot}{where}: promises from {counted}"]
         if not votes:
             text.append(", no votes")
-        for acceptor, (voted_slot, voted, value) in votes[:VOTES_SHOWN]:
+        for acceptors, (voted_slot, voted, value) in votes[:VOTES_SHOWN]:
             here = f" in slot {voted_slot}" if slot is None else ""
-            text += ["\n", f"{acceptor} reported a vote for ", format_value(value)]
+            text += ["\n", f"{join_names(acceptors)} reported a vote for ", format_value(value)]
             text.append(f"{here} in ballot {format_ballot(voted)}")
         if len(votes) > VOTES_SHOWN:
             text += ["\n", f"… and {pluralize(len(votes) - VOTES_SHOWN, 'more vote')}"]
         if slot is None:
             self.elections[ballot].append(row)
-        elif (leader, ballot, slot) in self.proposed:
-            text += ["\n", "proposes ", format_value(self.proposed[leader, ballot, slot])]
         self._add(row, "event", *text, slot=slot)
 
     def _read_learned(self, row: int, entry: Entry) -> None:
