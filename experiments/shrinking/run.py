@@ -8,10 +8,12 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
+from experiments.children import in_a_child
 from paxos_des.search.failures import Failure
 from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.fuzzing.worker import shrink_within_budget
@@ -106,21 +108,39 @@ def measure(failure: Failure, without: Collection[str]) -> tuple[Failure, float,
     return shrunk.failure, time.process_time() - began_s, events
 
 
+def measure_case(
+    name: str, options: argparse.Namespace
+) -> tuple[tuple[float, ...], Counter[str], list[str]]:
+    """Return a case's table row, the events of each pass, and the verdicts of its replays."""
+    failure, fix = found_failure(name, options.first_seed, options.corpus), CASES[name].fix
+    small, cpu_s, events = measure(failure, options.without)
+    row = cpu_s, events.total(), size_of(failure), size_of(small), small.replay().stats.events
+    replayed = (small, fixed(small, fix)) if fix else (small,)
+    return row, events, [replay_failure(one).verdict for one in replayed]
+
+
 def show(name: str, row: Collection[float], *verdicts: str) -> None:
     cells = (f"{one:10,.{int(isinstance(one, float))}f}" for one in row)
     print(f"{name:18}", *cells, "", *verdicts, flush=True)
 
 
-def leave_out_each_pass(failures: Iterable[Failure], passes: Collection[str]) -> None:
+def measure_passes(case: str, options: argparse.Namespace) -> dict[str, tuple[int, ...]]:
+    """Return a row of `PASS_COLUMNS` for each requested pass that a case uses."""
+    failure = found_failure(case, options.first_seed, options.corpus)
+    small, _, events = measure(failure, ())
+    rows: dict[str, tuple[int, ...]] = {}
+    for name in options.each:
+        if events[name]:
+            other, _, other_events = measure(failure, [name])
+            rows[name] = 1, events.total(), other_events.total(), size_of(small), size_of(other)
+    return rows
+
+
+def leave_out_each_pass(cases: Iterable[str], options: argparse.Namespace) -> None:
     """Print the events and the sizes of the failures that use a pass, with it and without it."""
     totals: defaultdict[str, Counter[str]] = defaultdict(Counter)
-    for failure in failures:
-        small, _, events = measure(failure, ())
-        for name in passes:
-            if not events[name]:
-                continue
-            other, _, other_events = measure(failure, [name])
-            row = 1, events.total(), other_events.total(), size_of(small), size_of(other)
+    for case in cases:
+        for name, row in in_a_child(partial(measure_passes, case, options)).items():
             totals[name].update(dict(zip(PASS_COLUMNS, row, strict=True)))
     print(f"{'':18}", *(f"{one:>10}" for one in PASS_COLUMNS))
     for name, total in sorted(totals.items()):
@@ -139,19 +159,15 @@ def main() -> None:
         parser.error(f"unknown case {min(unknown)!r}")
     names = options.names or CASES
     if options.each:
-        failures = (found_failure(name, options.first_seed, options.corpus) for name in names)
-        leave_out_each_pass(failures, options.each)
+        leave_out_each_pass(names, options)
         return
     print(f"{'':18}", *(f"{one:>10}" for one in COLUMNS), " replay, and with the fix")
     rows, passes, is_right = [], Counter[str](), True
     for name in names:
-        failure, fix = found_failure(name, options.first_seed, options.corpus), CASES[name].fix
-        small, cpu_s, events = measure(failure, options.without)
+        # Two protocols are in files named raft.py, and one process cannot import both.
+        row, events, verdicts = in_a_child(partial(measure_case, name, options))
+        rows.append(row)
         passes += events
-        sizes = size_of(failure), size_of(small), small.replay().stats.events
-        rows.append((cpu_s, events.total(), *sizes))
-        replayed = (small, fixed(small, fix)) if fix else (small,)
-        verdicts = [replay_failure(one).verdict for one in replayed]
         is_right &= verdicts == ["violated", "ok"][: len(verdicts)]
         show(name, rows[-1], *verdicts)
     show("total", [sum(column) for column in zip(*rows, strict=True)])
