@@ -38,6 +38,7 @@ def facts_of(run):
         "no request is answered and nothing is learned, so there is nothing to check": (
             not kinds["ok"] and not kinds["learn"]
         ),
+        "nothing is learned, so there is nothing to check": not kinds["learn"],
         "no quorum is left": is_down,
         "too few nodes run and reach each other": is_down,
         "the run ended before the faults did": (

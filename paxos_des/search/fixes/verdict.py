@@ -289,7 +289,7 @@ def _without_the_bug(
         reason = f"the saved schedule passes, but in a similar run, {other.violation}"
         return Replayed(failure, "unknown", reason, run, other=other)
     if doubt is None and never_recovers(others.reached):
-        doubt = f"{failure.check} is no longer violated, but no node ever finishes recovering"
+        doubt = f"{failure.check} is no longer violated, but no node ever completes its recovery"
     if doubt is not None:
         return Replayed(failure, "unknown", doubt, run)
     progress = judge_progress(failure, searched, _budget(PROGRESS_SHARE))
@@ -448,6 +448,8 @@ def _why_not_judged(failure: Failure, run: Run, others: OtherBugs) -> str | None
         return f"{check} is no longer violated, but {run.reasons[check]}"
     # After a fix, a shrunk run may learn nothing. Calm runs then show whether the code still can.
     if check in ("agreement", "stable-history") or _has_deadline(failure):
+        return None
+    if check == "linearizability" and not run.stats.answered:  # likewise
         return None
     # After an edit, the saved crash may come when there is nothing to lose.
     if verdict == "not checked" or (check == "durability" and check in others.skipped):
