@@ -11,7 +11,7 @@ from itertools import accumulate
 
 import pytest
 
-BUDGET_S = 0.15
+BUDGET_S = 0.1
 CORE_BUDGET_S = 0.5
 CORE = ("tests/sim/", "tests/checks/", "tests/paxos/", "tests/sweep/")
 """A bug in this code gives wrong verdicts or numbers, so its tests get the larger budget."""
