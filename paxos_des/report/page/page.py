@@ -125,7 +125,6 @@ def _page_and_still(
         "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
         "diagnosis": escape(printable(" ".join(told.diagnosis))) if told else "",
         "picture": picture,
-        "text": escape(str(told)) if told and told.moments else "",
         "foot": escape(printable(told.foot[0])) if told else "",
     }
     page = (files(__package__) / "page.html").read_text("utf-8")
