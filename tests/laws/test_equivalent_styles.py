@@ -197,6 +197,21 @@ def test_each_run_gets_its_own_copy_of_a_default_dict(define):
     assert [run_of(kind).verdict for _ in range(2)] == ["ok", "ok"]
 
 
+def test_checks_from_one_factory_are_not_taken_for_the_same_check(define):
+    factory = "def holds(check): return lambda nodes: check(nodes)\n"
+    conditions = in_init("self.eventually = [holds(lambda nodes: None), holds(intact)]")
+    assert run_of(define(factory + conditions)).verdict == "violated"
+    assert run_of(define(factory + conditions, has_bug=False)).ok
+
+    def expecting(result):
+        base = define("Member = Base", has_bug=False)
+        return type(f"Expects{result}", (base,), {"model": lambda state, _: (state, result)})
+
+    for result, verdict in ((7, "ok"), (8, "unknown")):
+        groups = {"a": expecting(7), "b": expecting(result)}
+        assert simulate(Scenario(protocol=groups, requests=1)).verdict == verdict
+
+
 def test_a_second_model_makes_the_verdict_unknown(define):
     first = define("class Member(Base): model = constant", has_bug=False)
     other = type("Other", (first,), {"model": lambda state, _: (state, 8)})

@@ -11,8 +11,10 @@ from paxos_des.names import invariant_name, is_of_package
 from paxos_des.node import Node
 from paxos_des.node.newer_members import has_check_signature
 from paxos_des.node.runtime.own_methods import reads_member
+from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.support.code_caches import code_cache
-from paxos_des.support.references import outer_variables, undecorated
+from paxos_des.support.reachable_code import real_code
+from paxos_des.support.references import outer_variables
 
 ATTRIBUTES = ("invariants", "eventually", "model")
 _NO_CHECKS = (type, BuiltinFunctionType)
@@ -92,8 +94,7 @@ def belongs_to_incarnation(function: object) -> bool:
         if type(part) is not FunctionType:
             return True
         if "<locals>" in part.__qualname__:
-            defaults = *(part.__defaults__ or ()), *(part.__kwdefaults__ or {}).values()
-            for held in (*outer_variables(part).values(), *defaults):
+            for held in _held_by(part):
                 if all(held is not known for known in parts):
                     parts.append(held)
     return False
@@ -135,14 +136,35 @@ def _checks_in(attribute: str, member: object) -> list[Callable[..., Any] | None
 
 
 def is_same_function(first: object, second: object) -> bool:
-    """Return whether two functions run the same code. Each node may create its own copy."""
-    return _code_of(first) == _code_of(second)
+    """Return whether two functions run the same code on the same constants. Each node may create
+    its own copy, but one factory may also create different checks.
+    """
+    return _definition_of(first) == _definition_of(second)
 
 
-def _code_of(function: Any) -> object:  # noqa: ANN401 - any callable
-    if isinstance(function, partial):
-        return _code_of(function.func)
-    return getattr(undecorated(function), "__code__", type(function))
+def _definition_of(function: object) -> list[object]:
+    """Return the code and the constants that a function holds; of other values, their types."""
+    definition: list[object] = []
+    parts: list[Any] = [function]
+    visited = set()
+    for part in parts:  # it grows by what each function holds
+        if isinstance(part, partial):
+            parts += part.func, *part.args, *part.keywords.values()
+        elif isinstance(part, MethodType):
+            parts.append(part.__func__)
+        elif isinstance(part, FunctionType):
+            definition.append(real_code(part.__code__))
+            if part not in visited:
+                visited.add(part)
+                parts += _held_by(part)
+        else:
+            definition.append(part if IS_CONSTANT[type(part)](part) else type(part))
+    return definition
+
+
+def _held_by(function: FunctionType) -> list[object]:
+    defaults = *(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()
+    return [*outer_variables(function).values(), *defaults]
 
 
 def _functions_in(value: object) -> list[Callable[..., Any]]:
