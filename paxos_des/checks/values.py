@@ -31,6 +31,13 @@ def describe_value(value: object) -> str:
     return text
 
 
+def describe_ballot(ballot: object) -> str:
+    """Describe a recorded ballot. A trace stores tuples as lists, and ballots are rarely lists."""
+    if isinstance(ballot, list):
+        return f"({', '.join(map(describe_ballot, ballot))})"
+    return describe_value(ballot)
+
+
 def describe_different(one: object, other: object) -> tuple[str, str]:
     """Describe two unequal values. If they would read the same, as a `Request` and a tuple of its
     fields do, return their JSON.

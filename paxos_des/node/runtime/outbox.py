@@ -51,7 +51,7 @@ class Outbox:
 
     def held(self, function: object) -> list[tuple[int, tuple[Any, ...]]]:
         """Return the calls of a function that wait: for how many writes, and their arguments."""
-        calls = (one for one in self._waiting if one[1] is function)
+        calls = (one for one in self._waiting if one[1] == function)
         return [(writes - self._durable, arguments) for writes, _, arguments, _ in calls]
 
     def begin_write(self) -> None:
