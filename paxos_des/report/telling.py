@@ -18,6 +18,7 @@ from paxos_des.report.story.story import Story
 from paxos_des.report.timeline import FAULTS, SENDS
 from paxos_des.report.value_text import words_of_violation
 from paxos_des.report.view import view_of
+from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry
 from paxos_des.search.failures import limit_trace
 
@@ -87,7 +88,9 @@ def _outline(run: Run) -> Iterator[Entry]:
 def _is_in_outline(entry: Entry) -> bool:
     if entry["event"] == "drop":
         return bool(entry["reason"] == "loss")
-    return entry["event"] not in (*SENDS, "deliver", "timer", "apply", "emit", "phase1-complete")
+    if entry["event"] == "emit":
+        return report_in(entry) is not None
+    return entry["event"] not in (*SENDS, "deliver", "timer", "apply", "phase1-complete")
 
 
 def record_again(run: Run, attention: Attention) -> list[HandlerCall]:

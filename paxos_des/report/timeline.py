@@ -21,6 +21,7 @@ from paxos_des.report.value_text import (
     shortened,
     truncate,
 )
+from paxos_des.report.vote_words import describe_report, report_in
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import describe_message, format_duration, format_size
 from paxos_des.sim.fault_events import describe_fault_event
@@ -313,6 +314,8 @@ def _add_effect(event: TimelineEvent, entry: Entry) -> None:
             event.mark = "L"
             slot = describe_slot(entry["slot"])
             event.details.append(("learns ", format_value(entry.get("value")), f" in {slot}"))
+        case "emit" if report := report_in(entry):
+            event.details.append(describe_report(report))
         case "emit":
             what = entry["what"]
             noted = describe_message(what) if isinstance(what, dict) else short_repr(what)

@@ -10,6 +10,7 @@ from paxos_des.node.runtime.events import TraceEvent
 from paxos_des.report.story.attributes import AttributeRecorder
 from paxos_des.report.story.reader import Reader
 from paxos_des.report.story.recorder import Recorder
+from paxos_des.report.story.vote_reader import VoteReader
 from paxos_des.report.wording import Wording
 from paxos_des.scenario.scenario import Scenario
 
@@ -24,13 +25,13 @@ class View:
     """The parts of a report that depend on the protocol. The defaults serve any."""
 
     wording: Wording = field(default_factory=Wording)
-    reader: type[Reader] = Reader
+    reader: type[Reader] = VoteReader
     recorder: type[Recorder] = AttributeRecorder
     roles: tuple[str, ...] = ()
     """The files of this package with the correct protocol. Steps show their lines."""
     folders_with_bugs: tuple[str, ...] = ()
     """Likewise, the folders with its variants."""
-    round_name: str = "round"
+    round_name: str = "ballot"
     """What a row is in the table of a slot."""
     round_help: str = ""
     write_specification: Callable[[Scenario, Iterable[TraceEvent | None], Path], None] = (

@@ -1,10 +1,15 @@
 """The overview, narrow windows, and viewers without scripts."""
 
 from functools import cache
+from itertools import combinations
 
 import pytest
 from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
 from playwright.sync_api import expect
+from report.scripted_votes import scripted_run
+
+from paxos_des import PromiseMade, VoteCast
+from paxos_des.report.charts.drawing import Drawing
 
 pytestmark = pytest.mark.browser
 
@@ -35,6 +40,40 @@ def test_the_first_screen_shows_the_headline_the_diagram_and_the_first_step(name
     for selector in ("#head", "#lanes", "#rows .here", "#steps li:first-child"):
         expect(page.locator(selector)).to_be_in_viewport(ratio=0.99)
     expect(page.locator("ol")).to_have_count(1)
+
+
+def test_long_step_numbers_fit_their_column(open_page):
+    numbers = open_page(cached_page_of(crash())).locator("#steps .number")
+
+    assert max(map(len, numbers.all_inner_texts())) >= len("#1000")
+    assert numbers.evaluate_all("all => all.every(one => one.scrollWidth <= one.clientWidth)")
+
+
+def test_the_labels_of_close_arrows_do_not_overlap(open_page):
+    drawing = Drawing()
+    for y in range(50, 62, 3):
+        drawing.arrow(
+            complex(10, y), complex(400, y), "Promise(ballot=(1, 0), votes=())", "Promise"
+        )
+    drawing.y = 100
+    page = open_page(f"<body data-ready=yes>{drawing.svg()}")
+    boxes = [label.bounding_box() for label in page.locator("text").all()]
+
+    assert len(boxes) == 4
+    for left, right in combinations(sorted(boxes, key=lambda box: box["x"]), 2):
+        assert left["x"] + left["width"] <= right["x"] or abs(left["y"] - right["y"]) >= 12
+
+
+@pytest.mark.parametrize("slot", [2, 2**40, ("log", 2)])
+def test_reported_votes_fill_the_table_of_the_violated_slot(slot, open_page):
+    script = [((0, 1), VoteCast(where, 9, "x")) for where in (0, 1, slot)]
+    script += [((1, 2), PromiseMade(10)), ((2,), VoteCast(slot, 10, "y"))]
+    rows = open_page(cached_page_of(scripted_run(script))).locator("#table tbody tr")
+
+    assert [row.locator("th, td").all_text_contents() for row in rows.all()] == [
+        ["9", "x", "x", "", "chosen"],
+        ["10", "", "promise", "y", ""],
+    ]
 
 
 def test_a_click_on_the_overview_goes_to_that_moment(open_page):

@@ -12,6 +12,7 @@ from paxos_des.node.runtime.commands import Slot
 from paxos_des.paxos.checks.counting import counted_acceptors, describe_counted
 from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.messages import Accept, Nack, Prepare
+from paxos_des.paxos.settings import settings_of
 from paxos_des.paxos.view.paxos_wording import VOTES_SHOWN, format_ballot
 from paxos_des.report.snapshots import FieldName, ValuePath, stored_name
 from paxos_des.report.steps.handler_calls import HandlerCall
@@ -30,6 +31,7 @@ class BallotReader(Reader):
     def __init__(self, scenario: Scenario, entries: Iterable[Entry]) -> None:
         super().__init__(scenario, entries)
         self.voters = scenario.acceptor_names
+        self._settings = settings_of(scenario)
         lag = make_check_context(scenario).reconfiguration_lag
         self.quorums = QuorumsBySlot(scenario.quorum_system, lag)
         # By slot, ballot and value: who has voted.
@@ -67,6 +69,13 @@ class BallotReader(Reader):
                     self.unsynced_votes.append(
                         (entry["index"], slot, ballot, node, vote.get("value"))
                     )
+
+    def initial_settings(self, nodes: set[NodeId]) -> Iterator[str]:
+        primaries = self._settings.primary_names
+        if len(primaries) != 1 and not nodes.isdisjoint(self._settings.leader_names):
+            who = f"{join_names(primaries)} start" if primaries else "no leader starts"
+            setting = msgspec.json.encode(self._settings.initial_primaries).decode()
+            yield f"With initial_primaries = {setting}, {who} as primary."
 
     def stored_at(self, entry: Entry) -> ValuePath | None:
         match entry.get("message") or entry.get("value"):

@@ -14,7 +14,6 @@ PAXOS_VIEW = View(
     recorder=SlotRecorder,
     roles=tuple(map(str, Path(__file__).parents[1].glob("*.py"))),
     folders_with_bugs=(str(Path(__file__).parents[1] / "mutants"),),
-    round_name="ballot",
     round_help="A ballot is (round, leader): the higher round wins.",
     write_specification=write_specification,
 )

@@ -1,5 +1,6 @@
 """An SVG picture that is drawn from top to bottom. It needs no script and no style sheet."""
 
+from itertools import product
 from math import atan, degrees
 from textwrap import wrap
 from xml.etree.ElementTree import Element, SubElement, tostring
@@ -10,6 +11,8 @@ WIDTH = 760
 LINE, MARGIN = 16, 6
 LETTER = 6.8
 """The mean width of a letter in a wide font. All lengths are pixels."""
+_LABEL_GAP = 13
+"""The least distance between letters of different labels, which is just over the font size."""
 
 COLOURS = {
     "page": "#fff", "text": "#1a1a1a", "quiet": "#5c6166", "line": "#d5d9dd", "bad": "#b3141e",
@@ -26,6 +29,7 @@ class Drawing:
         self.y: float = MARGIN
         self.root = Element("svg", xmlns="http://www.w3.org/2000/svg", role="img")
         self._sentences: list[str] = []
+        self._label_letters: list[complex] = []
         self._add("rect", "page", width="100%", height="100%")
 
     def paragraph(self, text: str, colour: str = "text") -> None:
@@ -58,18 +62,40 @@ class Drawing:
             path = "".join(f"M{x} {y}h{size}v{height}h-{size}z" for x, y, size in sorted(places))
             self._add("path", colour, d=path)
 
-    def arrow(self, start: complex, end: complex, label: str) -> None:
-        """Add an arrow that stops just before its end. A point is x + iy."""
+    def arrow(self, start: complex, end: complex, *labels: str) -> None:
+        """Add an arrow that stops just before its end. A point is x + iy. The arrow gets the
+        first of the `labels` that fits without covering an earlier arrow's label.
+        """
         unit = (end - start) / abs(end - start)
         tip = end - MARGIN * unit
         side = [tip + (-8 + 3.5j) * unit, tip + (-8 + 0.6j) * unit, start + 0.6j * unit]
         other = [tip + ((one - tip) / unit).conjugate() * unit for one in reversed(side)]
         points = " ".join(f"{one.real:.1f},{one.imag:.1f}" for one in (tip, *side, *other))
         self._add("polygon", "quiet", points=points)
-        middle = end - unit * min(abs(end - start) / 2, len(label) * LETTER / 2 + LINE)
-        angle = degrees(atan(unit.imag / unit.real))
-        self.text(middle.real, middle.imag - LINE, label, anchor="middle")
-        self.root[-1].set("transform", f"rotate({angle:.0f} {middle.real:.0f} {middle.imag:.0f})")
+        for label in labels:
+            if self._try_label(start, end, label):
+                break
+
+    def _try_label(self, start: complex, end: complex, label: str) -> bool:
+        """Put a label above or else below an arrow, as close to its tip as there is room."""
+        length, width = abs(end - start), len(label) * LETTER
+        unit = (end - start) / length
+        rightwards = unit if unit.real > 0 else -unit
+        nearest = min(length / 2, width / 2 + LINE)
+        slack = max(0, int(length - nearest - width / 2))
+        for top, shift in product((-LINE, 0), range(0, slack + 1, LINE)):
+            middle = end - unit * (nearest + shift)
+            first = middle + complex((LETTER - width) / 2, top + LINE / 2) * rightwards
+            letters = [first + index * LETTER * rightwards for index in range(len(label))]
+            nearby = [old for old in self._label_letters if abs(old - middle) < width + 2 * LINE]
+            if all(abs(new - old) >= _LABEL_GAP for new, old in product(letters, nearby)):
+                self._label_letters += letters
+                self.text(middle.real, middle.imag + top, label, anchor="middle")
+                angle = degrees(atan(unit.imag / unit.real))
+                turn = f"rotate({angle:.0f} {middle.real:.0f} {middle.imag:.0f})"
+                self.root[-1].set("transform", turn)
+                return True
+        return False
 
     def svg(self) -> str:
         height = round(self.y + MARGIN)

@@ -146,6 +146,8 @@ class Listing:
             yield ("queues the message in the inbox: no process is waiting for it",)
         for kept in call.taken:
             yield ("takes the message received in ", kept.number, " from its inbox")
+        for taken in call.unclaimed:
+            yield (self._words.unclaimed(taken, self._size),)
         for remark in self._words.remarks(call):
             yield (remark,)
 
@@ -162,14 +164,29 @@ class Listing:
         """Yield the values that a step does not replace. A bug may be that it ignores one."""
         call = self._call
         replaced = [update.path for update in call.updates if not update.is_growth]
+        undone = self._undone_paths()
         for path, value in _flattened((), call.after):
             if value is ELSEWHERE or any(path[: len(other)] == other for other in replaced):
                 continue
             place = StatePlace(call.node, path)
             if self._detail.is_whole or not self._is_setting(place, value):
                 origin = self._origin(place, call.number + 1)
+                if path in undone:
+                    origin = ("changed and restored in this step",)
                 text = f"{describe_path(path)} = {self._value(value)}"
                 yield (text, " (", *origin, ")") if origin else (text,)
+
+    def _undone_paths(self) -> set[ValuePath]:
+        """Return the values that a line changes although the whole step does not, such as the
+        items of a store that hands a new item to a `get()`.
+        """
+        call = self._call
+        paths = set()
+        for line in call.code.lines() if call.kind != RESTART else ():
+            for update in line.updates:
+                if not any(overlap(update.path, net.path) for net in call.updates):
+                    paths.add(update.path)
+        return paths
 
     def _is_setting(self, place: StatePlace, value: Any) -> bool:
         """Return whether a value is as the constructor of a role of Paxos has made it, and is no

@@ -1,7 +1,8 @@
 """Finds requests that are learned or executed twice, and tests whether they explain a violation."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from itertools import combinations
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -62,25 +63,60 @@ def repeated_request(story: Story, violation: Violation) -> RepeatedRequest | No
         result = check_linearizability([*history, *again], model, steps_max=_SEARCH_STEPS_MAX)
         if result.verdict == "ok":
             first, second, _ = group[0]
-            is_retry = first.message_id != second.message_id
-            needs_retries = is_retry and _passes_without_retries(story.run)
+            needs_retries = is_retry(story, first, second) and _passes_without_retries(story.run)
             return RepeatedRequest(first, second, len(group) - 1, needs_retries)
     return None
 
 
-def retried_request(story: Story, steps: Sequence[HandlerCall]) -> list[HandlerCall]:
-    """If some steps get or answer a request that its client has sent twice, and nodes act on it
-    both times, return these two arrivals.
+def retried_request(
+    story: Story, proof: Sequence[HandlerCall], subject: Subject
+) -> list[HandlerCall]:
+    """Return two arrivals of a request, if its retry takes effect again in a step of the `proof`.
+
+    If the protocol logs requests, that step learns the request in a second slot. Otherwise it
+    handles the retry, and changes an attribute that the first arrival also changed.
     """
-    for call in steps:
-        requests = [(one.to[0], one.message.sequence) for one in call.replies]
-        if type(call.message) is messages.Request:
-            requests.append((call.message.command.client, call.message.command.sequence))
-        for request in requests:
-            acting = _acting_on(story, *request)
-            if again := [one for one in acting if one.message_id != acting[0].message_id]:
-                return [acting[0], again[0]]
+    calls = story.recorder.calls
+    again = learned_again(calls, subject)
+    logged = {token for call in calls for one in call.learned for token in subject.decided_in(one)}
+    has_log = RequestId in map(type, logged)
+    for call in proof:
+        pairs: list[tuple[HandlerCall, HandlerCall]] = []
+        for event in call.learned:
+            for token in subject.decided_in(event) if event.index in again else ():
+                if type(token) is RequestId:
+                    pairs += combinations(_acting_on(story, *token), 2)
+        if not has_log:
+            pairs += _repeated_changes(story, call)
+        for first, second in pairs:
+            if is_retry(story, first, second):
+                return [first, second]
     return []
+
+
+def _repeated_changes(story: Story, call: HandlerCall) -> Iterator[tuple[HandlerCall, HandlerCall]]:
+    """Pair a step with each earlier arrival of its request that changed the same attribute."""
+    if type(call.message) is not messages.Request:
+        return
+    changed = {update.attribute for update in call.state_updates}
+    for earlier in _acting_on(story, call.sender, call.message.command.sequence):
+        is_alike = any(update.attribute in changed for update in earlier.state_updates)
+        if earlier.number < call.number and is_alike:
+            yield earlier, call
+
+
+def is_retry(story: Story, first: HandlerCall, second: HandlerCall) -> bool:
+    """Return whether a request arrives again because its client timed out, rather than because
+    the network duplicated it or the first node redirected it.
+    """
+    if story.run.scenario.client_retries == "off" or first.message_id == second.message_id:
+        return False
+    for call in story.recorder.calls[first.number : second.number]:
+        is_response = (call.sender, call.node) == (first.node, first.sender)
+        is_redirect = is_response and type(call.message) is messages.Redirect
+        if is_redirect and call.message.sequence == first.message.command.sequence:
+            return False
+    return True
 
 
 def learned_again(calls: Sequence[HandlerCall], subject: Subject) -> dict[int, object]:
@@ -118,9 +154,11 @@ def _acting_on(story: Story, client: str, number: int) -> list[HandlerCall]:
 
 def _acts(call: HandlerCall) -> bool:
     """Return whether a step does more with a request than to answer or redirect its client."""
-    sent = (one.message for one in call.outputs if type(one) is SendEvent)
-    is_passed_on = any(type(one) not in (messages.Reply, messages.Redirect) for one in sent)
-    return is_passed_on or bool(call.updates or call.kept)
+    sent = {type(one.message) for one in call.outputs if type(one) is SendEvent}
+    is_passed_on = bool(sent - {messages.Reply, messages.Redirect})
+    # A process that only redirects a request still assigns it to a variable.
+    updates = call.state_updates if messages.Redirect in sent else call.updates
+    return is_passed_on or bool(updates or call.kept)
 
 
 def _passes_without_retries(run: Run) -> bool:

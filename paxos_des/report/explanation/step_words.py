@@ -13,6 +13,7 @@ from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
+from paxos_des.report.steps.store_gets import UnclaimedItem
 from paxos_des.report.story.changes import whole_message
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import (
@@ -111,6 +112,10 @@ class StepWords:
         asked = reply.to[0], reply.message.sequence
         request = describe_data(self._commands.get(asked, asked))
         return f"replies to {request} with {self.value(reply.message.result, size)}"
+
+    def unclaimed(self, taken: UnclaimedItem, size: int) -> str:
+        item = self.value(taken.item, size)
+        return f"{item} goes to the {taken.get}, which no process is waiting for"
 
     def error(self, event: ErrorEvent) -> str:
         if event.check in self.story.run.scenario.definition.declared.eventually_names:

@@ -72,7 +72,8 @@ class StepsChart:
             assert call.source is not None, call.number
             start, end = point(call.source, LINE + _DOT), point(call, LINE - _DOT)
             size = min(_LABEL_MAX, int(abs(end - start) / LETTER))
-            drawing.arrow(start, end, _label_of(call, size) if self._has_fields else call.kind)
+            labels = (_label_of(call, size), _label_of(call, 0)) if self._has_fields else ()
+            drawing.arrow(start, end, *labels, call.kind)
 
 
 def _text_of(moment: Moment) -> list[tuple[str, str]]:

@@ -9,6 +9,7 @@ from paxos_des.names import NODE_NAME, group_of
 from paxos_des.report.differences import ABSENT, Update
 from paxos_des.report.snapshots import parts_of, scalars_in
 from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry
 from paxos_des.sim.events import LearnEvent
 
@@ -38,7 +39,7 @@ class Subject:
 
     def add(self, entry: Entry) -> None:
         """Add what an entry of the trace is about."""
-        held = entry.get("message") or entry.get("value")
+        held = report_in(entry) or entry.get("message") or entry.get("value")
         inner = held if isinstance(held, dict) and entry["event"] != "learn" else entry
         self.slots.update(scalars_in(inner.get("slot"))[-1:])
         self.tokens |= self.tokens_in([_of_json(inner.get("value")), entry.get("command")])

@@ -1,16 +1,25 @@
 """What may follow the steps: the votes in a slot, the operations of clients, and threads."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
+from paxos_des.checks.check import Violation
 from paxos_des.names import index_of
+from paxos_des.node.runtime.commands import Slot
+from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.node.values.equality import value_key
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.selection import proves
 from paxos_des.report.story.changes import first_lines
-from paxos_des.report.story.reader import round_order
-from paxos_des.report.story.story import ROUNDS_MAX, Story
-from paxos_des.report.value_text import format_value, truncate
+from paxos_des.report.story.reader import ROUNDS_MAX, Reader
+from paxos_des.report.story.story import SLOT_CHECKS, Story
+from paxos_des.report.story.vote_reader import VoteReader, violated_slot
+from paxos_des.report.timeline import timeline
+from paxos_des.report.value_text import describe_data, format_value, truncate
+from paxos_des.report.vote_words import report_in
+from paxos_des.report.wording import Entry, Wording
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.describe import format_duration
 
 _LABEL = 11
@@ -43,27 +52,82 @@ def rounds_table(story: Story) -> list[str]:
     """Return what the voters did in the slot, up to the violation: a line for each round."""
     if story.slot is None:
         return []
-    table = story.tables[story.slot]
-    cells = {
-        (label, node): format_value(value) if what == "vote" else _CELL_TEXTS.get(what, what)
-        for row, label, node, what, value in table.cells
-        if row <= story.judged_row
-    }
+    return _table_lines(story.reader, story.slot, story.judged_row, story.evidence)
+
+
+def table_of_trace(scenario: Scenario, entries: Iterable[Entry], violation: Violation) -> list[str]:
+    """Return the reported ballots of the violated slot, for a run that cannot be repeated."""
+    if violation.check not in SLOT_CHECKS:
+        return []
+    reports, evidence = [], []
+    for entry in entries:
+        if entry["time_us"] > violation.time_us:
+            break
+        if entry["index"] in violation.evidence:
+            evidence.append(entry)
+        if report_in(entry):
+            reports.append(entry)
+    reader, slot = VoteReader(scenario, reports), violated_slot(evidence)
+    for row, event in enumerate(timeline(reports, Wording())):
+        reader.read(row, event)
+    if slot is None or (violation.check == "agreement" and slot not in reader.slots):
+        return []
+    reader.add_promises(slot, len(reports), violation.evidence)
+    return _table_lines(reader, slot, len(reports), violation.evidence)
+
+
+def _table_lines(reader: Reader, slot: Slot, last_row: int, evidence: Sequence[int]) -> list[str]:
+    table = reader.tables[slot]
+    cells = {}
+    for row, label, node, what, value in table.cells:
+        if row <= last_row:
+            cells[label, node] = what, value
     if not cells:
         return []
-    labels = {label for label, _ in cells}
-    voters = sorted({node for _, node in cells}, key=index_of)
-    chosen = {label for row, label, _ in table.chosen if row <= story.judged_row}
-    width = min(
-        max(map(len, (*voters, *cells.values()))) + 4, (COLUMNS - 2 * _LABEL) // len(voters)
-    )
-    rows = [(f"slot {story.slot}", *voters, "")]
-    for label in sorted(labels, key=round_order)[-ROUNDS_MAX:]:
-        row = (cells.get((label, node), "") for node in voters)
-        rows.append((label, *row, "chosen" if label in chosen else ""))
-    lines = (
-        first.ljust(_LABEL) + "".join(truncate(it, width - 1).ljust(width) for it in others) + last
-        for first, *others, last in rows
-    )
-    legend = [_UNSYNCED_LEGEND] if _CELL_TEXTS["unsynced"] in cells.values() else []
-    return [*(line.rstrip() for line in lines), *legend]
+    chosen = {label for row, label, _ in table.chosen if row <= last_row}
+    every = sorted(dict.fromkeys(label for label, _ in cells), key=reader.round_order)
+    labels = _shown_rounds(every, chosen, reader.rounds_in(evidence))
+    voters = reader.acceptors or sorted({node for _, node in cells}, key=index_of)
+    title = describe_slot(slot)
+    label_width = max(_LABEL, *(len(label) + 2 for label in (title, *labels)))
+    room = (COLUMNS - label_width - _LABEL) // len(voters)
+    room = max(room, *(len(voter) + 2 for voter in voters))
+    names, legend = _value_names([it for what, it in cells.values() if what == "vote"], room - 1)
+    texts = {
+        place: names[value_key(value)] if what == "vote" else _CELL_TEXTS.get(what, what)
+        for place, (what, value) in cells.items()
+    }
+    width = min(max(map(len, (*voters, *texts.values()))) + 4, room)
+
+    def line(first: str, others: Iterable[str], last: str = "") -> str:
+        middle = "".join(truncate(text, width - 1).ljust(width) for text in others)
+        return f"{first:{label_width}}{middle}{last}".rstrip()
+
+    lines = [line(title, voters)]
+    for label in labels:
+        outcome = "chosen" if label in chosen else ""
+        lines.append(line(label, (texts.get((label, node), "") for node in voters), outcome))
+    if len(every) > len(labels):
+        lines.append(f"… and {pluralize(len(every) - len(labels), 'other ballot')}")
+    if any(what == "unsynced" for what, _ in cells.values()):
+        legend.append(_UNSYNCED_LEGEND)
+    return lines + legend
+
+
+def _shown_rounds(labels: list[str], chosen: set[str], needed: set[str]) -> list[str]:
+    """Of many sorted rounds, keep the `needed` ones, the first that chooses, and the highest."""
+    first_chosen = next((label for label in labels if label in chosen), None)
+    kept = sorted(labels, key=lambda label: label in needed or label == first_chosen)[-ROUNDS_MAX:]
+    return [label for label in labels if label in kept]
+
+
+def _value_names(values: Sequence[object], size: int) -> tuple[dict[bytes, str], list[str]]:
+    """Return a name for each value, by its `value_key`. If different values would look the same in
+    `size` characters, number them instead, and also return a legend.
+    """
+    distinct = {value_key(value): value for value in values}
+    names = {key: truncate(format_value(value), size) for key, value in distinct.items()}
+    if len(set(names.values())) == len(names):
+        return names, []
+    names = {key: f"v{number}" for number, key in enumerate(distinct, 1)}
+    return names, [f"{names[key]}: {describe_data(value)}" for key, value in distinct.items()]

@@ -53,6 +53,9 @@ function lastUpTo(numbers, limit) {
 }
 
 const key = (slot) => (slot === null ? "" : String(slot));
+const listsAttributes = () => page.attributes || focus === null; // which need wide lanes
+// Slots with names, such as "2 of log 'x'", are neither in the map nor in its input.
+const numberedSlots = () => Object.keys(run.slots).filter((slot) => /^\d{1,6}$/.test(slot)).map(Number);
 const table = () => run.tables[key(focus)] || { rounds: [], columns: [], cells: [], chosen: [] };
 
 /** Return the events that the diagram can show, by its mode. */
@@ -79,7 +82,7 @@ function stepsShown() {
 
 /** Return the steps about the slot, and those about all slots. */
 function stepsOfSlot() {
-  if (!run.slots[key(focus)] || Object.keys(run.slots).length < 2) return run.steps;
+  if (page.attributes || !run.slots[key(focus)] || Object.keys(run.slots).length < 2) return run.steps;
   return run.steps.filter(([, , , slot]) => slot === focus || slot === null);
 }
 
@@ -131,10 +134,12 @@ function showTable() {
     const help = [page.round[1]];
     if (isNarrow) help.push("P: promised. V: voted.");
     if (cells.some((cell) => cell[3] === "unsynced")) help.push("Dashed: a vote that was sent, but has no durable record.");
-    if (page.disks) help.push("Only durable promises are shown.");
+    if (page.disks && !page.attributes) help.push("Only durable promises are shown.");
     byId("table").caption.append(element("small", "", help.join(" ")));
   }
   const head = element("tr", "", element("th", "", isOfSlot ? page.round[0] : "index"));
+  const longest = rounds.reduce((most, round) => Math.max(most, round.length), 0);
+  if (isOfSlot) head.firstChild.style.width = `${Math.min(9, Math.max(4, longest / 2))}rem`;
   const isShort = isNarrow || byId("table").clientWidth / (columns.length + 2) < 4.6 * rem;
   for (const node of columns) {
     const name = element("th", "", isShort ? shortName(node) : laneName(node));
@@ -312,8 +317,8 @@ function findLanes() {
   const room = byId("diagram").clientWidth;
   const clients = lanes.filter(isClient).length;
   const others = Math.max(1, lanes.length - clients);
-  const beside = room - (focus === null ? 26 : 20) * rem; // without the time and the words
-  isStacked = beside < (clients * 5 + others * (focus === null ? 13 : 5)) * rem;
+  const beside = room - (listsAttributes() ? 26 : 20) * rem; // without the time and the words
+  isStacked = beside < (clients * 5 + others * (listsAttributes() ? 13 : 5)) * rem;
   const width = isStacked ? (room - 1 - clients * 1.6 * rem) / others
     : Math.max(beside / lanes.length, (beside - clients * 5.5 * rem) / others);
   laneWidth = Math.max(2.2 * rem, Math.min((isStacked ? 20 : 13) * rem, width));
@@ -582,7 +587,7 @@ function showRun(number) {
   byId("choose-steps").replaceChildren(...lists.map(([value, text]) => new Option(text, value, false, value === chosenList)));
   byId("choose-steps").hidden = lists.length < 2;
   cursor = run.start || endOf(run.focus);
-  const slots = Object.keys(run.slots);
+  const slots = numberedSlots();
   byId("choose-slot").hidden = slots.length < 2;
   byId("slot").max = slots[slots.length - 1];
   showSlot(run.focus);
@@ -614,7 +619,7 @@ function coloured() {
 function showSlot(slot) {
   focus = slot;
   unfolded = new Set();
-  byId("slot").value = slot;
+  byId("slot").value = typeof slot === "number" ? slot : "";
   colours = coloured();
   byId("head").replaceChildren(...words(run.head));
   byId("cause").hidden = run.first === null;
@@ -625,7 +630,7 @@ function showSlot(slot) {
   byId("head").classList.toggle("violated", run.violated);
   const size = run.size.toLocaleString("en");
   const modes = [["all", `all ${size} events`]];
-  if (run.slots[key(slot)]) modes.unshift(["slot", `slot ${slot}`]);
+  if (run.slots[key(slot)] && !page.attributes) modes.unshift(["slot", `slot ${slot}`]);
   if (run.led.length) modes.unshift(["led", `what led to it: ${run.led.length} of ${size} events`]);
   byId("mode").replaceChildren(...modes.map(([value, text]) => new Option(text, value)));
   drawMap();
@@ -635,7 +640,7 @@ function showSlot(slot) {
 
 /** Draw a square for each slot: filled once a value is chosen. */
 function drawMap() {
-  const slots = Object.keys(run.slots).map(Number);
+  const slots = numberedSlots();
   if (slots.length < 2) return;
   const canvas = byId("map");
   const size = slots.length > 2000 ? 5 : slots.length > 100 ? 8 : 12;
@@ -709,6 +714,7 @@ function start(data) {
   byId("legend").textContent =
     Object.entries(page.signs).filter(([sign]) => isLetter(sign)).map((one) => one.join(" ")).join(" · ");
   document.body.classList.toggle("without-slots", page.runs[0].focus === null);
+  document.body.classList.toggle("attributes", page.attributes);
   byId("mode").onchange = showItems;
   byId("slot").onchange = () => chooseSlot(Number(byId("slot").value));
   byId("diagram").onscroll = () => layOut();

@@ -22,6 +22,8 @@ import msgspec
 from paxos_des.cluster.run import Run
 from paxos_des.errors import printable, raise_if_from_outside
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Slot
+from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
@@ -32,7 +34,7 @@ from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
 from paxos_des.report.page.still import still_of
 from paxos_des.report.picture import picture_of, title_of
-from paxos_des.report.story.reader import Decisions, Step, round_order
+from paxos_des.report.story.reader import Step, round_order, slot_order
 from paxos_des.report.story.story import Story
 from paxos_des.report.telling import outcome_of, tell, try_to_tell, without_each_override
 from paxos_des.report.timeline import TimelineEvent, first_difference, signs_of
@@ -46,6 +48,7 @@ from paxos_des.support.time_limit import TimeIsUp
 
 COMPRESSION = 6
 ALTERNATIVES_MAX = 40
+MAPPED_SLOTS_MAX = 1_000_000
 EVENTS_IN_NOTEBOOK = 5_000
 EVENTS_IN_PICTURE = 300_000
 """A notebook shows the page of a run up to the first size, and its picture up to the second."""
@@ -185,7 +188,9 @@ class _Encoder:
         for name in names:
             if name in taking_part:
                 self.nodes[name] = len(self.nodes)
-        self.voters = frozenset(story.reader.voters).intersection(self.nodes)
+        self.voters = frozenset(story.reader.voters or story.reader.acceptors).intersection(
+            self.nodes
+        )
         view = view_of(scenario)
         self.alternatives = {override: number for number, override in enumerate(others, 1)}
         runs = [self._run(story, None)]
@@ -202,6 +207,7 @@ class _Encoder:
             "title": title,
             "round": [view.round_name, view.round_help],
             "signs": signs_of(rows, view.wording),
+            "attributes": story.differences is not None,
             "disks": scenario.has_disks,
             "nodes": [[name, name.replace("-", " ")] for name in self.nodes],
             "values": [str(format_value(msgspec.json.decode(one))) for one in self.values],
@@ -239,7 +245,7 @@ class _Encoder:
             "without": without,
             "violated": violation is not None,
             "start": broken.row if differs < 0 and broken is not None else max(differs, 0),
-            "focus": story.focus,
+            "focus": _slot_name(story.focus),
             "time": deltas(row.at_us for row in rows),
             "node": [self.nodes[row.node] for row in rows],
             "peer": [-1 if row.peer is None else self.nodes[row.peer] for row in rows],
@@ -249,17 +255,20 @@ class _Encoder:
             **dict(zip(("label", "text", "slot", "value"), happened, strict=False)),
             "led": deltas(story.led),
             "steps": [self._step(one) for one in steps],
-            "slots": {str(slot): deltas(found) for slot, found in sorted(story.slots.items())},
+            "slots": {
+                str(_slot_name(slot)): deltas(story.slots[slot])
+                for slot in sorted(story.slots, key=slot_order)
+            },
             "elections": {name: deltas(found) for name, found in story.elections.items()},
             "tables": {
-                "" if slot is None else str(slot): self._table(one)
-                for slot, one in story.tables.items()
+                "" if slot is None else str(_slot_name(slot)): self._table(story, slot)
+                for slot in story.tables
             },
             "states": self._states(story),
         }
 
     def _step(self, step: Step) -> list[Any]:
-        return [step.row, step.kind, self.text(step.text), step.slot,
+        return [step.row, step.kind, self.text(step.text), _slot_name(step.slot),
                 self.alternatives.get(-1 if step.override is None else step.override)]  # fmt: skip
 
     def _summary(self, told: Explanation, story: Story) -> list[list[Any]]:
@@ -284,10 +293,12 @@ class _Encoder:
             insort(items, self._step(step), key=lambda item: item[0])
         return items
 
-    def _table(self, table: Decisions) -> dict[str, Any]:
+    def _table(self, story: Story, slot: Slot | None) -> dict[str, Any]:
+        table = story.tables[slot]
+        order = round_order if slot is None else story.reader.round_order
         rounds = {cell[1] for cell in table.cells}
-        columns = {cell[2] for cell in table.cells} | set(self.voters)
-        rows = {name: row for row, name in enumerate(sorted(sorted(rounds), key=round_order))}
+        columns = {cell[2] for cell in table.cells} | set(() if slot is None else self.voters)
+        rows = {name: row for row, name in enumerate(sorted(sorted(rounds), key=order))}
         return {
             "rounds": list(rows),
             "columns": sorted(self.nodes[name] for name in columns),
@@ -350,6 +361,13 @@ _NOT_REPRODUCIBLE = (
 )
 
 
+def _slot_name(slot: object) -> int | str | None:
+    """Return a slot as a number, or as words if it cannot have a place in the page's map."""
+    if slot is None or (isinstance(slot, int) and 0 <= slot < MAPPED_SLOTS_MAX):
+        return slot
+    return describe_slot(slot).removeprefix("slot ")
+
+
 def _charts(story: Story, width: int) -> Iterator[str]:
     """Yield the overview, and the chart of operations if there is one."""
     drawing, violation = Drawing(width), story.run.first_violation
@@ -373,6 +391,7 @@ def _alternatives(run: Run, story: Story) -> Iterator[tuple[int, Story]]:
     for number, other in without_each_override(run, 2 * end_us + 1):
         if story.focus in other.slots:
             other.focus = story.focus
+            other.reader.add_promises(story.focus, other.judged_row, ())
         yield number, other
 
 
@@ -381,7 +400,7 @@ def _learned(story: Story) -> Text:
     slot = story.focus
     found: list[object] = []
     for history in story.run.leader_histories.values():
-        value = history[slot] if slot is not None and slot < len(history) else None
+        value = history[slot] if type(slot) is int and 0 <= slot < len(history) else None
         if value not in (None, FORGOTTEN, *found):
             found.append(value)
     if len(found) != 1:

@@ -1,0 +1,28 @@
+"""Recognises and describes the trace entries of `PromiseMade` and `VoteCast`."""
+
+from paxos_des.checks.values import describe_ballot
+from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.report.value_text import Text, format_value
+from paxos_des.report.wording import Entry
+
+
+def report_in(entry: Entry) -> Entry | None:
+    """Return the promise or vote in an entry. A user's own event of the same name has no rank."""
+    report: Entry | None = entry.get("what")
+    match report:
+        case {"type": "PromiseMade", "ballot": _, "ballot_rank": list()}:
+            return report
+        case {"type": "VoteCast", "ballot": _, "ballot_rank": list(), "slot": _, "value": _}:
+            return report
+    return None
+
+
+def describe_report(report: Entry) -> Text:
+    ballot, slot = describe_ballot(report["ballot"]), report.get("slot")
+    if report["type"] == "VoteCast":
+        where = f" in {describe_slot(slot)}, ballot {ballot}"
+        return "votes for ", format_value(report["value"]), where
+    if slot is None:
+        return (f"promises ballot {ballot}",)
+    scope = repr(slot) if isinstance(slot, str) else describe_slot(slot)  # it may name a log
+    return (f"promises ballot {ballot} for {scope}",)

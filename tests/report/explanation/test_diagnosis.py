@@ -1,0 +1,162 @@
+"""The sentences under a violation appear only if they are true, and name its cause."""
+
+from contextlib import suppress
+from inspect import getsourcelines
+
+import pytest
+import simpy
+from failures import assert_explained
+
+from paxos_des import Node, Request, Scenario, simulate
+from paxos_des.paxos import Leader
+
+
+def run_of(protocol, **keys):
+    usual = {"nodes": 1, "requests": 1, "delay": "1ms", "horizon": "1s", "request_timeout": "10ms"}
+    return simulate(Scenario(protocol=protocol, **usual | keys))
+
+
+class AddsTwice(Node):
+    count = 0
+
+    def on_request(self, _):
+        self.count += 1
+        assert self.count < 2
+
+
+class LogsTwice(AddsTwice):
+    def on_request(self, request):
+        self.learned(self.count, request)
+        super().on_request(request)
+
+
+class LogsOnce(AddsTwice):
+    def on_request(self, request):
+        self.learned(0, request)
+        super().on_request(request)
+
+
+class Disagrees(AddsTwice):
+    def on_request(self, request):
+        self.learned(1, "other")
+        self.learned(self.count, request)
+        self.count += 1
+
+
+class Redirects(Node):
+    def run(self):
+        for self.count in range(2):
+            _, request = yield self.receive(Request)
+            assert not self.count
+            self.redirect(request, self.peers[0])
+
+
+@pytest.mark.parametrize("protocol", [AddsTwice, LogsTwice, LogsOnce, Disagrees, Redirects])
+def test_a_retry_is_named_only_if_it_takes_effect_and_can_be_the_cause(protocol):
+    keys = {"nodes": 2, "request_timeout": "900ms"} if protocol is Redirects else {}
+    text = str(assert_explained(run_of(protocol, **keys)))
+
+    assert ("The client retries" in text) == (protocol in (AddsTwice, LogsTwice))
+
+
+def interrupted(env, store):
+    yield store.get()
+    yield env.event()
+
+
+def interrupted_in_a_race(env, store):
+    yield store.get() | env.timeout(0.9)
+
+
+def timed_out(env, store):
+    yield store.get() | env.timeout(0.001)
+
+
+def polled(env, store):
+    yield store.get() | env.timeout(0)
+
+
+def cancelled(env, store):
+    with store.get() as get:
+        yield get | env.timeout(0.001)
+
+
+def with_a_callback(env, store):
+    store.get().callbacks.append(id)
+    yield env.timeout(0)
+
+
+def won_the_race(env, store):
+    with suppress(simpy.Interrupt):
+        yield env.event()
+    yield store.get() | env.timeout(0.9)
+
+
+def kept_for_later(env, store):
+    get = store.get()
+    with suppress(simpy.Interrupt):
+        yield get
+    yield env.timeout(0.1)
+    yield get
+
+
+def stall_after(first_wait):
+    class NeverReplies(Node):
+        def on_start(self):
+            self.jobs = simpy.Store(self.env)
+            self.env.process(self.serve(self.env.process(self.first())))
+
+        def first(self):
+            with suppress(simpy.Interrupt):
+                yield from first_wait(self.env, self.jobs)
+
+        def serve(self, first):
+            yield self.env.timeout(0.002)
+            if first.is_alive:
+                first.interrupt()
+            yield self.env.timeout(0.002)
+            while True:
+                yield self.jobs.get()
+
+        def on_request(self, request):
+            self.jobs.put(request)
+
+    return run_of(NeverReplies, delay="20ms", request_timeout="2s", liveness_deadline="500ms")
+
+
+@pytest.mark.parametrize("wait", [interrupted, interrupted_in_a_race, timed_out, polled])
+def test_an_item_that_an_abandoned_get_takes_is_traced_to_it(wait):
+    run = stall_after(wait)
+    told = assert_explained(run)
+    (step,) = [one for one in told.moments if one.call.kind == "Request"]
+    where = "from #1" if wait is polled else f"at test_diagnosis.py:{getsourcelines(wait)[1] + 1}"
+    opened = run.explain(step.call.number)
+
+    assert all(f"jobs.get() {where}" in text for text in (told.head[1], step.texts[1], opened))
+    assert "serve waits for jobs.get()" in told.head[2]
+    assert "jobs.items = [] (changed and restored in this step)" in opened
+
+
+@pytest.mark.parametrize("wait", [cancelled, with_a_callback, won_the_race, kept_for_later])
+def test_a_get_that_delivers_or_is_cancelled_is_not_blamed(wait):
+    text = str(assert_explained(stall_after(wait)))
+
+    assert "abandoned" not in text
+    assert ("no process is waiting" in text) == (wait is kept_for_later)
+
+
+def one_primary(nodes):
+    assert sum(node.is_primary for node in nodes if isinstance(node, Leader)) == 1
+
+
+class Watched(Leader):
+    invariants = (one_primary,)
+
+
+@pytest.mark.parametrize("primaries", ["all", "none"])
+def test_an_invalid_initial_state_shows_the_nodes_that_the_invariant_reads(primaries):
+    scenario = Scenario.named("steady").replace(protocol=Watched, initial_primaries=primaries)
+    told = assert_explained(simulate(scenario, seed=0))
+
+    assert [one.call.node for one in told.moments] == ["leader-0", "leader-1"]
+    assert f'initial_primaries = "{primaries}"' in told.head[-1]

@@ -1,0 +1,159 @@
+"""A summary explains the slot that failed: its steps, the broken rule and the reported ballots."""
+
+import re
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import pytest
+from failures import assert_explained
+from report.scripted_votes import scripted_run
+from shell import in_process
+
+from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
+
+ALL = 0, 1, 2
+
+
+@dataclass(frozen=True)
+class Countdown:
+    left: int
+
+    def __lt__(self, other):
+        return self.left > other.left
+
+
+def table_of(run):
+    return [re.split(" {2,}", line) for line in assert_explained(run).tables[0]]
+
+
+def overwriting(slot=0, low=1, high=2):
+    return [
+        (ALL, PromiseMade(low)),
+        (ALL, VoteCast(7, low, "elsewhere")),
+        ((0, 1), VoteCast(slot, low, "x")),
+        ((0,), (slot, "x")),
+        (ALL, PromiseMade(high)),
+        ((2,), VoteCast(slot, high, "y")),
+        ((2,), (slot, "y")),
+    ]
+
+
+@pytest.mark.parametrize("checks", [None, ["agreement"]])
+@pytest.mark.parametrize(
+    ("slot", "title", "low", "high"),
+    [
+        (0, "slot 0", 9, 10),
+        ("k", "slot 'k'", (-2, "node-1"), (-1, "node-0")),
+        (("a", 3), "slot 3 of log 'a'", Countdown(2), Countdown(1)),
+    ],
+)
+def test_the_table_has_the_violated_slot_in_ballot_order(slot, title, low, high, checks):
+    assert table_of(scripted_run(overwriting(slot, low, high), checks)) == [
+        [title, "node-0", "node-1", "node-2"],
+        [repr(low), "x", "x", "promise", "chosen"],
+        [repr(high), "promise", "promise", "y"],
+    ]
+
+
+@pytest.mark.parametrize("checks", [None, ["agreement"]])
+def test_the_head_names_the_step_that_breaks_the_rule_and_its_sender(checks):
+    told = assert_explained(scripted_run(overwriting(), checks, disks="on"))
+    (marked,) = [one.call for one in told.moments if "✗ violates proposals" in one.texts]
+
+    assert (marked.node, marked.message.line) == ("node-2", 5)
+    assert re.findall(r"#(\d+)", told.head[-1]) == [str(marked.number), str(marked.source.number)]
+    assert marked.source in [one.call for one in told.moments]
+
+
+def test_a_vote_that_survives_a_crash_belongs_to_the_step_that_cast_it():
+    script = [(ALL, PromiseMade(2)), ((1,), VoteCast(0, 1, "x"))]
+    keys = {"disks": "on", "faults": [{"at": "21001us", "crash": "node-1"}]}
+    runs = (scripted_run(script, seed=seed, **keys) for seed in range(40))
+    told = assert_explained(next(run for run in runs if run.first_violation))
+    (marked,) = [one.call for one in told.moments if "✗ violates promises" in one.texts]
+
+    assert marked.message.line == 1
+    assert marked.lost_output_us is None
+
+
+def test_a_second_value_hides_no_vote_and_looks_different():
+    first, second = "x" * 70 + "1", "x" * 70 + "2"
+    script = [((0, 1), VoteCast(0, 1, first)), ((0,), VoteCast(0, 1, second))]
+
+    assert table_of(scripted_run(script))[1:] == [
+        ["1", "v1", "v1", "chosen"],
+        ["1, value 2", "v2"],
+        [f"v1: {first!r}"],
+        [f"v2: {second!r}"],
+    ]
+
+
+def test_a_table_respects_quorums_repeated_votes_and_the_scope_of_promises():
+    vote = (0, 1), VoteCast(0, 1, "x", quorum=3)
+    script = [(ALL, PromiseMade(1, 0)), (ALL, PromiseMade(5, 1)), vote, vote, ((0,), (0, "x"))]
+
+    assert table_of(scripted_run(script))[1:] == [["1", "x", "x", "promise"]]
+
+
+def test_a_long_table_keeps_the_ballots_of_the_violation():
+    script = [((0,), VoteCast(0, ballot, "x")) for ballot in range(2, 14)]
+    script += [((1,), PromiseMade(1)), ((1,), VoteCast(0, 0, "x"))]
+    labels = [row[0] for row in table_of(scripted_run(script))]
+
+    assert labels[1:] == ["0", "1", *map(str, range(8, 14)), "… and 6 other ballots"]
+
+
+def test_a_trace_shows_the_table_without_the_code(tmp_path):
+    run, path = (
+        scripted_run(overwriting(("a", 3), Countdown(2), Countdown(1))),
+        tmp_path / "t.jsonl",
+    )
+    run.trace.save(path)
+    path.write_text(path.read_text().replace("scripted_votes", "missing_module"))
+    _, printed, _ = in_process("show", str(path))
+
+    assert "not imported" in printed
+    assert "\n".join(assert_explained(run).tables[0]) in printed
+
+
+class Offer(NamedTuple):
+    b: int
+    n: int
+    v: str
+
+
+class Ok(NamedTuple):
+    n: int
+
+
+class Pipeline(Node):
+    """Proposes in eight slots, and later proposes again in all of them, with one wrong value."""
+
+    def on_start(self):
+        self.proposals = {}
+        if self.name == "node-0":
+            self.env.process(self.lead())
+
+    def lead(self):
+        for slot in range(8):
+            yield self.env.timeout(0.01)
+            self.proposals[slot] = f"value {slot}"
+            self.send(self.peers, Offer(1, slot, self.proposals[slot]))
+        yield self.env.timeout(0.01)
+        self.proposals[1] = "other"
+        for slot, value in self.proposals.items():
+            self.send(self.peers, Offer(2, slot, value))
+
+    def on_message(self, sender, message):
+        if isinstance(message, Offer):
+            self.send(sender, Ok(message.n))
+        else:
+            self.learned(message.n, self.proposals[message.n])
+
+
+def test_steps_of_the_violated_slot_come_first_whatever_its_field_is_called(monkeypatch):
+    monkeypatch.setattr("paxos_des.report.explanation.findings.STEPS_MAX", 6)
+    keys = {"nodes": 2, "requests": 0, "stop_when": "horizon", "delay": "1ms"}
+    told = assert_explained(simulate(Scenario(protocol=Pipeline, **keys)))
+
+    assert ["n=1" in " ".join(one.texts) for one in told.moments] == [True] * 6
