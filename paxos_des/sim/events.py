@@ -171,6 +171,8 @@ def stall_end_us(event: TraceEvent) -> int:
 
 
 class EmitEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="emit"):
-    """A custom event from the protocol."""
+    """A custom event from the protocol. A `PromiseMade` or `VoteCast` also gets a `ballot_rank`,
+    a list of integers that sorts like its ballot.
+    """
 
     what: Any

@@ -1,0 +1,91 @@
+"""Without a model, an acknowledged write that no node learns gets a warning."""
+
+import warnings
+from random import Random
+
+import pytest
+from sizes import sized
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.cluster.untested import UntestedWarning
+from paxos_des.search import fuzz
+from paxos_des.search.fuzzing.strict import strict_result
+
+
+class Server(Node):
+    """Logs each request after `lag` seconds, except for the one with the number `skips`."""
+
+    params = {"skips": 1, "usual": "none", "skipped": "none", "lag": 0.0}  # noqa: RUF012
+
+    def on_start(self):
+        self.settings = {name: self.params[name] for name in Server.params}
+
+    def on_request(self, request):
+        is_skipped = request.number == self.settings["skips"]
+        slot = self.storage.get("slots", 0)
+        result = self.settings["skipped" if is_skipped else "usual"]
+        if not is_skipped:
+            self.storage["slots"] = slot + 1
+            self.env.process(self.log(slot, request))
+        self.reply(request, {"none": None, "slot": slot, "code": 503}.get(result, result))
+
+    def log(self, slot, request):
+        yield self.sleep(0, self.settings["lag"])
+        self.learned(slot, {"batch": [request]})
+
+
+class Reader(Server):
+    operations = (("get", "x"),)
+
+
+class WithoutLog(Node):
+    def on_request(self, request):
+        self.reply(request, "ok")
+
+
+def scenario(protocol=Server, **keys):
+    return Scenario(
+        protocol=protocol, **{"nodes": 1, "clients": 1, "requests": 3, "max_in_flight": 1, **keys}
+    )
+
+
+@pytest.mark.parametrize("result", ["none", "ok", "slot"])
+def test_a_write_is_lost_if_the_log_moves_past_it(result):
+    with pytest.warns(UntestedWarning, match="client-0 #1 put x 1 was acknowledged"):
+        assert simulate(scenario(params={"usual": result, "skipped": result})).lost_write
+
+
+def test_the_last_write_is_lost_only_if_the_run_continues():
+    assert simulate(scenario(params={"skips": 2})).lost_write is None
+    with pytest.warns(UntestedWarning, match="client-0 #2"):
+        simulate(scenario(params={"skips": 2}, grace_period="2s"))
+
+
+@pytest.mark.parametrize(
+    ("usual", "refusal"), [("none", "busy"), ("ok", "none"), ("slot", "code"), ("busy", "busy")]
+)
+def test_a_refusal_is_not_a_lost_write(usual, refusal):
+    assert simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write is None
+
+
+@pytest.mark.parametrize("protocol", [Reader, WithoutLog])
+def test_reads_and_protocols_without_a_log_lose_nothing(protocol):
+    assert simulate(scenario(protocol, grace_period="2s")).lost_write is None
+
+
+def test_a_write_that_is_learned_late_is_not_lost_whenever_the_run_ends():
+    for seed in range(sized(ci=40, full=2_000)):
+        random = Random(seed)  # noqa: S311
+        params = {"skips": -1, "lag": random.choice((0.01, 0.5, 5.0))}
+        end = f"{random.choice((0, 300, 3_000))}ms"
+        late = scenario(params=params, requests=8, clients=2, grace_period=end)
+        with warnings.catch_warnings(action="ignore"):
+            assert simulate(late, seed=seed).lost_write is None, seed
+
+
+def test_a_lost_write_fails_only_a_strict_search_even_after_resuming(tmp_path):
+    for _ in range(2):
+        with pytest.warns(UntestedWarning, match="with seed 0, client-0 #1"):
+            report = fuzz(scenario(), 2, strategy="random-delays", folder=tmp_path)
+
+        assert (report.verdict, strict_result(report).verdict) == ("ok", "violated")
