@@ -9,6 +9,8 @@ from experiments import simpy_paxos
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.search import explore, fuzz
+from paxos_des.testing import assert_fixed
+from paxos_des.testing.examples import example_of
 
 PROTOCOL = {"leader": simpy_paxos.Leader, "acceptor": simpy_paxos.Acceptor}
 BUGS = {
@@ -16,12 +18,19 @@ BUGS = {
     "volatile_votes": ('self.storage.map("votes")', "{}"),
     "minority": ("len(replies) > ", "len(replies) >= "),
 }
+WITHOUT_REPORTS = ("self.emit(", "id(")
 
 
 def with_bug(name, folder):
-    file = folder / f"{name}.py"
+    return edited(folder / f"{name}.py", BUGS[name])
+
+
+def edited(file, *edits):
     source = Path(simpy_paxos.__file__).read_text(encoding="utf-8")
-    file.write_text(source.replace(*BUGS[name]), encoding="utf-8")
+    for old, new in edits:
+        assert old in source
+        source = source.replace(old, new)
+    file.write_text(source, encoding="utf-8")
     return f"leader={file}:Leader,acceptor={file}:Acceptor"
 
 
@@ -33,9 +42,57 @@ def test_the_example_passes_the_default_search():
 def test_the_default_search_finds_a_planted_bug_that_replays(bug, tmp_path):
     protocol = with_bug(bug, tmp_path)
 
-    report = fuzz(protocol=protocol, seeds=range(200), jobs=1, max_failures=1, shrink=False)
+    report = fuzz(protocol=protocol, seeds=200, checks=["agreement"], max_failures=1, shrink=False)
 
     assert report.bugs[0].failure.replay().first_violation.check == "agreement"
+
+
+def test_a_forgotten_promise_breaks_a_rule_and_its_fix_is_confirmed(tmp_path):
+    protocol = edited(
+        file := tmp_path / "forgets.py",
+        ('self.storage.get("promised"', 'vars(self).get("promised"'),
+        ('self.storage["promised"]', "self.promised"),
+    )
+    failure = fuzz(protocol=protocol, seeds=200, max_failures=1, shrink=False).bugs[0].failure
+    failure.save(saved := tmp_path / "failure.json")
+
+    assert failure.check == "promises"
+    edited(file)
+    assert_fixed(saved)
+    edited(file, WITHOUT_REPORTS)
+    with pytest.raises(AssertionError, match="no node emitted PromiseMade"):
+        assert_fixed(saved)
+
+
+def test_the_model_finds_a_write_that_is_acknowledged_too_early(tmp_path):
+    taken = "request = yield next_request\n"
+    early = f"{taken}{' ' * 16}if request.operation[0] == 'put': self.reply(request)\n"
+    protocol = edited(tmp_path / "early.py", (taken, early))
+
+    report = fuzz(protocol=protocol, seeds=200, max_failures=1, shrink=False)
+
+    assert report.bugs[0].failure.check == "linearizability"
+
+
+def test_reports_do_not_change_the_search_for_a_disagreement(tmp_path):
+    outcomes = []
+    for name, edits in (("reports", []), ("silent", [WITHOUT_REPORTS])):
+        protocol = edited(tmp_path / f"{name}.py", BUGS["minority"], *edits)
+        scenario = Scenario.named("own").replace(protocol=protocol, requests=6)
+        disagreeing = set()
+        for seed in range(sized(ci=6, full=100)):
+            example = example_of(scenario, seed)
+            run = simulate(
+                example.scenario,
+                seed=example.seed,
+                schedule=example.overrides,
+                checks=["agreement"],
+            )
+            if run.verdict == "violated":
+                disagreeing.add(seed)
+        outcomes.append(disagreeing)
+
+    assert outcomes[0] >= outcomes[1] > set()
 
 
 def test_the_example_works_with_the_adversarial_pump():
