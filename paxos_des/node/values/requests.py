@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+_CLIENT = re.compile(r"client-\d+")
 _WORD = re.compile(r"(?!(None|True|False|-?[\d.]+(e-?\d+)?)$)[\w:./-]+")
 """A text that needs no quotes: it reads like no other value."""
 
@@ -14,7 +15,7 @@ def command_of(value: object) -> tuple[str, int, Any] | None:
         value = value["client"], value["number"], value["operation"]
     match value:
         case [str(client), number, operation] if type(number) is int:
-            return (client, number, operation) if re.fullmatch(r"client-\d+", client) else None
+            return (client, number, operation) if _CLIENT.fullmatch(client) else None
     return None
 
 

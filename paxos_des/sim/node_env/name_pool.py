@@ -1,6 +1,6 @@
 """Distinct names for the processes and timers that come from one function."""
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from heapq import heappop, heappush
 
 
@@ -11,7 +11,7 @@ class NamePool:
 
     def __init__(self, suffix: str = "") -> None:
         self._suffix = suffix
-        self._counts: Counter[str] = Counter()
+        self._counts: dict[str, int] = defaultdict(int)
         self._free: dict[str, list[str]] = defaultdict(list)
 
     def take(self, function: str) -> str:
