@@ -101,7 +101,12 @@ def replaced(source: str, node: ast.expr | ast.stmt, new: str) -> str:
 def edits_of(method: ast.FunctionDef) -> list[Edit]:
     """Return the edits of a method in the order of its text."""
     edits: list[Edit] = []
+    unreached: set[ast.AST] = set()
     for node in ast.walk(method):
+        if isinstance(node, ast.If) and ast.unparse(node.test) == "not self.peers":
+            unreached.update(ast.walk(node))  # no search has a cluster of one node
+        if node in unreached:
+            continue
         edits += _wrong_conditions(node)
         edits += _wrong_calls(node, is_constructor=method.name in CONSTRUCTORS)
         if isinstance(node, ast.stmt) and _may_be_left_out(node, method):
