@@ -10,9 +10,12 @@ from numpy.random import Generator, default_rng
 from scipy.stats import binom, norm, sem, t
 from sizes import sized
 
+from paxos_des import Scenario
 from paxos_des.errors import InputError
 from paxos_des.sweep import sweep
 from paxos_des.sweep.intervals import _widened_t, compare, summarize, warn_of_unanswered
+from paxos_des.sweep.plan import Point, Settings
+from paxos_des.sweep.provenance import ATTRIBUTE, provenance_text
 
 RUNS = 50
 REQUESTS = 100
@@ -223,6 +226,50 @@ def test_availability_is_covered_if_a_few_runs_are_dead(runs, dead):
         (compare(table, "availability", "point", 0), -0.9 * dead),
     ):
         assert ((found["low"] <= truth) & (truth <= found["high"])).mean() >= 0.95
+
+
+def swept_shares(points, **keys):
+    """Return `table_of_shares` as if a sweep with these keys had measured it."""
+    scenario, table = Scenario(**keys), table_of_shares(points)
+    planned = [Point({"point": at}, scenario) for at in range(len(points))]
+    table.attrs[ATTRIBUTE] = provenance_text(scenario, planned, Settings(), (), None)
+    return table
+
+
+@pytest.mark.parametrize("runs", [5, 50])
+@pytest.mark.parametrize(
+    ("keys", "dead", "least"),
+    [({"drop": 0.05}, 0, sized(ci=0.89, full=0.94)), ({"failure_probability": 0.1}, 0.02, 0.95)],
+)
+def test_the_availability_of_a_sweep_is_covered(runs, keys, dead, least):
+    random = default_rng(runs)
+    shares = random.binomial(REQUESTS, 0.9, (sized(ci=100, full=2_000), runs)) / REQUESTS
+    shares *= random.random(shares.shape) >= dead
+    table = swept_shares([np.full(runs, 0.9), *shares], **keys)
+
+    for found, truth in (
+        (summarize(table, "availability")[1:], 0.9 * (1 - dead)),
+        (compare(table, "availability", "point", 0), -0.9 * dead),
+    ):
+        assert ((found["low"] <= truth) & (truth <= found["high"])).mean() >= least
+
+
+@pytest.mark.parametrize(
+    ("keys", "primary_failed", "is_clear"),
+    [
+        ({"drop": 0.03}, None, True),
+        ({"failure_probability": 0.1}, None, False),
+        ({"failed_leaders": 1}, 0, True),
+        ({"failed_leaders": 1, "failed_at": "1s"}, 0, False),
+        ({"faults": [{"at": "1s", "fail": "primary"}]}, 1, True),
+    ],
+)
+def test_a_consistent_loss_is_significant_unless_outages_may_hide(keys, primary_failed, is_clear):
+    table = swept_shares([[0.98, 0.99] * 5, [0.95, 0.94] * 5], **keys)
+    table["primary_failed"] = primary_failed
+
+    assert (compare(table, "availability", "point", 0)["high"][0] < 0) == is_clear
+    assert (summarize(table, "availability")["low"][0] > 0.97) == is_clear
 
 
 def test_texts_have_no_mean() -> None:
