@@ -26,6 +26,7 @@ from paxos_des.sweep.advice import key_words, likewise, percent, rounded_time, s
 from paxos_des.sweep.client_downtime import (
     UNOBSERVED,
 )
+from paxos_des.sweep.leader_churn import CHURN
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.sweep_hooks import Keys, Row, SweepHooks
@@ -45,6 +46,11 @@ BEFORE_TIMEOUT = "late_before_timeout"
 """In the row of a `LatePoint`: see `share_before_timeout`."""
 SHORTER = 10
 """The unit of a parameter is not known, so it is divided by this number."""
+SLIGHTLY_SHORTER = 2
+"""The divisor for a second attempt, if the first one helps but destabilises the leader."""
+CHURN_NOISE = 0.5
+"""Any key shifts the random choices, so advice may add this many needless leader changes per run,
+or this fraction of those that occur anyway."""
 
 
 class LatePoint(NamedTuple):
@@ -172,7 +178,9 @@ def _blame_timeout(points: Sequence[LatePoint]) -> str | None:
         for part in parts:
             before = _first_runs(part.rows)
             after = _repeat_all(late.trial, before, keys)
-            if after and 2 * _late_share(after) <= _late_share(before):
+            if not after or 2 * _late_share(after) > _late_share(before):
+                continue
+            if _keeps_leader(late.trial, before, after):
                 return (
                     f"{where(late.point)}{percent(late.clients_share)}% of the requests were late, "
                     f"but are answered in time if clients ask again sooner "
@@ -192,7 +200,7 @@ def _blame_hidden_recovery(points: Sequence[LatePoint]) -> str | None:
             if (after := _repeat_all(late.trial, before, keys)) is None:
                 continue
             old_us, new_us = (max(row[NO_ANSWER] for row in rows) for rows in (before, after))
-            if old_us - new_us >= HIDDEN_MIN * old_us:
+            if old_us - new_us >= HIDDEN_MIN * old_us and _keeps_leader(late.trial, before, after):
                 return (
                     f"{where(late.point)}answers resume earlier if clients ask again sooner "
                     f"({set_keys(keys, late.point)} to shorten the longest "
@@ -232,35 +240,54 @@ def _find_timer(parts: Sequence[LatePoint], only: str | None = None) -> tuple[st
         if part.is_late_by_timeout:
             before, short_timeout = [row | {LATE_BY_TIMEOUT: 0.0} for row in before], {}
         worst = max(before, key=_clusters_share)
-        for timer in _short_timers(trial):
+        for timer, milder in _short_timers(trial):
             name = next(iter(timer))
             keys = timer | short_timeout
             if only not in (None, name) or _try_timer(trial, [worst], keys) is None:
                 continue
             if keys != timer and _try_timer(trial, [worst], timer) is not None:
                 keys = timer
-            if (after := _try_timer(trial, before, keys)) is not None:
-                return name, f"{set_keys(keys, point)} {_gain(before, after)}"
+            for tried in (keys, keys | milder) if milder else (keys,):
+                if (after := _try_timer(trial, before, tried)) is None:
+                    break
+                if _keeps_leader(trial, before, after):
+                    return name, f"{set_keys(tried, point)} {_gain(before, after)}"
     return None
 
 
-def _short_timers(trial: Trial) -> Iterator[Keys]:
-    """Yield the keys that shorten each timer. The first key names it."""
+def _keeps_leader(trial: Trial, before: Sequence[Row], after: Sequence[Row]) -> bool:
+    """Return whether the leader is about as stable with some advice as without it."""
+    churn = fmean(row[CHURN] for row in after)
+    if churn <= CHURN_NOISE:
+        return True
+    unchanged = _repeat_all(trial, before, {})  # the table has no such column
+    usual = fmean(row[CHURN] for row in unchanged) if unchanged else 0
+    return churn - usual <= CHURN_NOISE * max(usual, 1)
+
+
+def _short_timers(trial: Trial) -> Iterator[tuple[Keys, Keys]]:
+    """Yield the keys that shorten each timer, and any milder ones. The first key names it."""
     scenario = trial.scenario
     if scenario.transport == "ordered" and scenario.transport_retry_us > trial.short_us:
-        yield {"transport_retry": unparse_duration(trial.short_us)}
+        yield {"transport_retry": unparse_duration(trial.short_us)}, {}
     hooks: SweepHooks = hooks_of(scenario.definition, "sweep")
-    yield from hooks.short_timers(scenario, trial.short_us)
+    for keys in hooks.short_timers(scenario, trial.short_us):
+        yield keys, {}
     params: Keys = {}
     for kind in scenario.definition.classes:
         params |= default_params(kind)
-    shorter: list[Keys] = []
+    shorter = []
     for name, value in (params | scenario.params.to_dict()).items():
-        if type(value) is int and value >= SHORTER:
-            shorter.append({f"params.{name}": value // SHORTER})
-        elif type(value) in (int, float) and value > 0:
-            shorter.append({f"params.{name}": float(f"{value / SHORTER:.3g}")})
+        if type(value) in (int, float) and value > 0:
+            milder = _divided(name, value, SLIGHTLY_SHORTER)
+            shorter.append((_divided(name, value, SHORTER), milder))
     yield from shorter[:PARAMS_MAX]
+
+
+def _divided(param: str, value: float, divisor: int) -> Keys:
+    if type(value) is int and value >= divisor:
+        return {f"params.{param}": value // divisor}
+    return {f"params.{param}": float(f"{value / divisor:.3g}")}
 
 
 def _try_timer(trial: Trial, before: Sequence[Row], keys: Keys) -> list[Row] | None:

@@ -87,4 +87,4 @@ class Timed(Node):
 def test_a_parameter_is_shortened_but_never_to_zero(wait, tried):
     trial = Trial(Scenario(protocol=Timed, requests=0, params={"wait": wait}), Window(0, 10))
 
-    assert [keys["params.wait"] for keys in _short_timers(trial)] == tried
+    assert [keys["params.wait"] for keys, _ in _short_timers(trial)] == tried
