@@ -263,3 +263,12 @@ def test_a_key_with_more_values_than_colours_becomes_the_axis(more, axis):
     table = pd.DataFrame(rows, columns=["clients", "leaders", "availability"])
 
     assert plot_service(table, ["clients", "leaders"]).axes[-1].get_xlabel() == axis
+
+
+def test_the_notes_above_a_panel_are_on_separate_lines(table: pd.DataFrame) -> None:
+    _, axes = new_figure()
+
+    plot_metric(table, axes, x="failed_acceptors", y="latency_us", by="acceptors", statistic="p99")
+
+    assert axes.get_title("left").count("\n") > axes.get_title("right").count("\n")
+    assert axes.get_title("right")
