@@ -118,7 +118,7 @@ def row_of(keys, **settings):
 )
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
-    row = row_of(keys)
+    row = row_of(keys | {"client_routing": "round-robin"} if "failed_nodes" in keys else keys)
 
     assert 0 < row["late_by_timeout"] == pytest.approx(1 - row["availability"])
 

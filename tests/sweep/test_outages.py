@@ -87,7 +87,7 @@ def test_a_point_records_that_it_resets_a_key():
     scenario = EVERY_100_MS.replace(failed_nodes=1, failed_at="1s")
     (point,) = provenance_of(sweep({"failed_at": ["0us"]}, scenario, replications=1))["points"]
 
-    assert point["changes"] == {"failed_at": "0us"}
+    assert point["changes"] == {"failed_at": "0us", "client_routing": "sticky"}
 
 
 def test_a_metric_may_have_the_name_of_the_column():

@@ -1,0 +1,68 @@
+"""Gives every protocol in a sweep the same client, cluster size and failures."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from paxos_des.errors import ScenarioError
+from paxos_des.names import group_of
+from paxos_des.scenario.groups import DEFAULT_NODES
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocols import definition_of
+from paxos_des.scenario.scenario import Scenario
+
+DEFAULT = "steady"
+"""The scenario that is swept if there is no other."""
+
+
+class NoAcceptorsError(ScenarioError):
+    """A sweep counts acceptors, but no group of one of its protocols corresponds to them."""
+
+
+def scenario_of_point(common: Scenario, changes: Mapping[str, Any]) -> Scenario:
+    """Return the scenario of one combination.
+
+    Sticky clients are chosen here rather than in the preset, because `run steady` must keep its
+    digests, and `fuzz steady` needs round-robin clients to find stale reads.
+    """
+    scenario = _with_changes(common, dict(changes))
+    is_undecided = scenario.client_routing == "auto" and scenario._is_round_robin
+    if is_undecided and scenario._preset_name == DEFAULT and scenario.names_asked:
+        return scenario.replace(client_routing="sticky").with_given_keys(scenario.given_keys)
+    return scenario
+
+
+def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
+    """Apply changes. If they replace Paxos by a custom protocol, translate the acceptor counts."""
+    if "protocol" not in changes or "failed_acceptors" not in common.fields:
+        return common.replace(**changes)
+    protocol = definition_of(common.parse({"protocol": changes["protocol"]}, "")["protocol"])
+    if not protocol.kinds:
+        return common.replace(**changes)
+    set_for_all = common.failed_acceptors if "failed_acceptors" in common.given_keys else 0
+    failed = changes.pop("failed_acceptors", set_for_all)
+    has_own_size = any(key.partition(".")[0] == "nodes" for key in changes)
+    if "acceptors" in changes and not has_own_size:
+        given = dict(common.nodes.groups)
+        sizes = {group: given.get(group, DEFAULT_NODES) for group in protocol.kinds}
+        changes["nodes"] = sizes | {_acceptors_of(protocol, "acceptors"): changes.pop("acceptors")}
+    scenario = common.replace(**changes)
+    if not failed:
+        return scenario
+    counts = {group_of(names[0]): count for names, count in scenario.failed_groups}
+    group = _acceptors_of(protocol, "failed_acceptors")
+    counts[group] = max(failed, counts.get(group, 0))  # as in Paxos, if both keys are set
+    return scenario.replace(failed_nodes=counts)
+
+
+def _acceptors_of(protocol: ProtocolDefinition, key: str) -> str:
+    """Return the group of a custom protocol that a Paxos key counts."""
+    first, *others = protocol.kinds
+    if not others:
+        return first
+    if "acceptor" in protocol.kinds:
+        return "acceptor"
+    message = (
+        f"{key}: expected a protocol with one group of nodes or a group named 'acceptor', got the "
+        f"groups {', '.join(protocol.kinds)} (name the group that votes 'acceptor')"
+    )
+    raise NoAcceptorsError(message)

@@ -1,0 +1,244 @@
+"""A sweep measures the protocol, and not the way in which its clients pick a node."""
+
+import json
+import warnings
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+from shell import ROOT, in_process
+from sizes import sized
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.errors import InputError
+from paxos_des.sweep import provenance_of, read_plan, sweep
+from paxos_des.sweep.plan import points_of
+from paxos_des.sweep.provenance import scenarios_of
+
+pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+
+STEADY = Scenario.named("steady")
+SIMPY = f"{ROOT}/experiments/simpy_paxos.py"
+PROTOCOLS = {
+    "paxos": "multi-paxos",
+    "simpy": f"leader={SIMPY}:Leader,acceptor={SIMPY}:Acceptor",
+    "raft": f"{ROOT}/experiments/raft/raft.py:Raft",
+    "vr": f"{ROOT}/experiments/viewstamped/vr.py:Replica",
+}
+SEEDS = sized(ci=1, full=10)
+
+
+class Forward(NamedTuple):
+    request: object
+
+
+class Leaderless(Node):
+    def on_request(self, request):
+        self.reached(self.name)
+        self.reply(request)
+
+
+class Redirects(Node):
+    def on_request(self, request):
+        if self.name == "node-1":
+            self.reply(request)
+        else:
+            self.redirect(request, "node-1")
+
+
+class NamesDeadLeaderAtFirst(Redirects):
+    def on_request(self, request):
+        if self.now < 0.1:
+            self.redirect(request, "node-0")
+        else:
+            super().on_request(request)
+
+
+class Forwards(Node):
+    def on_request(self, request):
+        if self.name == "node-1":
+            self.reply(request)
+        else:
+            self.send("node-1", Forward(request))
+
+    def on_message(self, _, message):
+        self.reply(*message)
+
+
+class Chain(Forwards):
+    """Only the head takes requests, and only the tail responds."""
+
+    def on_request(self, request):
+        if self.name == "node-2":
+            self.send("node-1", Forward(request))
+
+
+def brief_sweep(vary, scenario=STEADY, **keys):
+    usual = {"delay": "1ms", "horizon": "500ms", "warm_up": "200ms", "deadline": "100ms"}
+    return sweep(vary, scenario, replications=1, **usual | keys)
+
+
+def warnings_of(function, *arguments, **keys):
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        function(*arguments, **keys)
+    return "\n".join(str(one.message) for one in caught)
+
+
+@pytest.mark.parametrize("size", [3, 5, 7])
+@pytest.mark.parametrize("name", PROTOCOLS)
+def test_a_majority_serves_every_request_in_four_message_delays(name, size):
+    vary = {"protocol": [PROTOCOLS[name]], "acceptors": [size]}
+    vary |= {"failed_acceptors": range(size // 2 + 2), "failed_order": ["index", "random"]}
+    load = {"interarrival_max": "90ms", "horizon": "2600ms", "delay": "1ms"}
+
+    table = sweep(vary, warm_up="2s", deadline="100ms", replications=SEEDS, **load)
+
+    for row in table.itertuples():
+        if row.failed_acceptors > size // 2:
+            assert row.availability == 0
+        else:
+            assert (row.availability, np.median(row.latency_us)) == (1, 4_000)
+
+
+@pytest.mark.parametrize("size", [3, 5, 7])
+@pytest.mark.parametrize("name", PROTOCOLS)
+def test_a_failover_costs_the_election_and_one_client_timeout(name, size):
+    vary = {"protocol": [PROTOCOLS[name]], "acceptors": [size]}
+    keys = {"delay": "1ms", "request_timeout": "50ms", "heartbeat_interval": "50ms"}
+    keys |= {"heartbeat_timeout": "200ms", "horizon": "2s", "warm_up": "800ms"}
+    victims = [f"leader-{index}" for index in range(3)] if name == "simpy" else ["primary"]
+    vary["victim"] = {one: {"faults": [{"at": "1s", "fail": one}]} for one in victims}
+
+    table = sweep(vary, deadline="500ms", replications=SEEDS, **keys)
+
+    assert table["no_answer_us"].max() > 50_000
+    for row in table.itertuples():
+        election_us = 300_000 if name == "simpy" else sum(row.leaderless_us)
+        # A request times out within two periods, and then takes a few message delays.
+        assert row.no_answer_us <= election_us + 2 * 50_000 + 10_000
+        assert max(row.latency_us) <= election_us + 3 * 50_000 + 10_000
+
+
+@pytest.mark.parametrize(
+    ("protocol", "delays"),
+    [(Leaderless, 2), (Redirects, 2), (NamesDeadLeaderAtFirst, 2), (Forwards, 2), (Chain, 3)],
+)
+def test_a_client_finds_the_shortest_path(protocol, delays):
+    table = brief_sweep({}, protocol=protocol, failed_nodes=1)
+
+    assert set(table["latency_us"][0]) == {1_000 * delays}
+
+
+@pytest.mark.parametrize("retries", ["on", "off"])
+def test_a_client_leaves_a_silent_node(retries):
+    keys = {"faults": [{"at": "50ms", "fail": "node-2"}], "request_timeout": "20ms"}
+
+    table = brief_sweep({}, protocol=Leaderless, client_retries=retries, **keys)
+
+    assert set(table["latency_us"][0]) == {2_000}
+
+
+def test_clients_of_a_leaderless_protocol_use_every_node():
+    keys = {"nodes": 5, "clients": 5, "requests": 200, "max_in_flight": 5}
+
+    run = simulate(Scenario(protocol=Leaderless, client_routing="sticky", **keys), seed=0)
+
+    assert min(run.reached[f"node-{index}"] for index in range(5)) > 30
+
+
+def test_round_robin_costs_paxos_a_redirect_too():
+    table = brief_sweep({"client_routing": ["sticky", "round-robin"]})
+
+    assert list(map(set, table["latency_us"])) == [{4_000}, {4_000, 6_000}]
+
+
+def test_only_sweeps_of_the_default_workload_become_sticky(tmp_path):
+    (tmp_path / "plan.toml").write_text("[vary]\ndrop = [0]")
+    (tmp_path / "derived.toml").write_text('from = "steady"')
+    planned = read_plan(tmp_path / "plan.toml")["scenario"]
+    saved = Scenario.from_dict(STEADY.to_dict(), where="an old table")
+
+    def routing(scenario):
+        return points_of({"protocol": [Redirects]}, scenario)[0][0].scenario.client_routing
+
+    assert routing(planned) == routing(Scenario.load(tmp_path / "derived.toml")) == "sticky"
+    assert routing(saved) == routing(Scenario()) == STEADY.client_routing == "auto"
+
+
+def test_a_row_replays_from_its_provenance():
+    metrics = {"redirects": lambda run: run.stats.messages["Redirect"]}
+    table = brief_sweep({}, protocol=Redirects, metrics=metrics)
+    (keys,) = scenarios_of(provenance_of(table))
+
+    run = simulate(Scenario.from_dict(keys, where="table"), seed=0)
+
+    assert run.stats.messages["Redirect"] == table["redirects"][0] == 1
+
+
+@pytest.mark.parametrize("routing", ["auto", "sticky", "round-robin"])
+def test_a_comparison_says_if_the_routing_differs(routing):
+    scenario = Scenario(requests=2, client_routing=routing)
+
+    said = warnings_of(sweep, {"protocol": ["multi-paxos", Redirects]}, scenario, replications=1)
+
+    assert ("routing differs" in said) == (routing == "auto")
+
+
+@pytest.mark.parametrize("routing", ["sticky", "round-robin"])
+def test_an_ignored_first_contact_gets_a_warning(routing):
+    keys = {"first_contact": "highest", "client_routing": routing, "max_in_flight": 1}
+
+    said = warnings_of(simulate, Scenario(protocol=Redirects, requests=2, **keys), seed=0)
+
+    assert ("first_contact" in said) == (routing == "round-robin")
+
+
+@pytest.mark.parametrize(("name", "node"), [("raft", "node-0"), ("simpy", "acceptor-0")])
+def test_failed_acceptors_applies_to_each_protocol_of_a_comparison(name, node):
+    vary = {"protocol": ["multi-paxos", PROTOCOLS[name]]}
+
+    for points, _ in (
+        points_of(vary | {"failed_acceptors": [1]}, STEADY),
+        points_of(vary, STEADY.replace(failed_acceptors=1)),
+    ):
+        assert [one.scenario.failed_names for one in points] == [("acceptor-0",), (node,)]
+
+
+def test_a_comparison_is_rejected_if_a_protocol_has_no_acceptors():
+    protocols = ["multi-paxos", {"front": Leaderless, "back": Redirects}]
+
+    with pytest.raises(InputError, match="front, back"):
+        points_of({"protocol": protocols, "failed_acceptors": [0, 1]}, STEADY)
+
+
+def test_a_single_raft_node_is_its_own_majority():
+    table = brief_sweep({}, protocol=PROTOCOLS["raft"], nodes=1, warm_up="300ms")
+
+    assert (table["verdict"][0], table["availability"][0]) == ("ok", 1)
+
+
+@pytest.mark.parametrize("body", ["pass", "def believes(self, node): pass"])
+def test_no_advised_election_timeout_is_below_the_heartbeat_interval(body, tmp_path):
+    source = (ROOT / "experiments/raft/raft.py").read_text()
+    (tmp_path / "own.py").write_text(f"{source}\nclass Own(Raft):\n    {body}\n")
+    keys = {"protocol": f"{tmp_path}/own.py:Own", "request_timeout": "5ms", "horizon": "1s"}
+
+    said = warnings_of(sweep, {}, deadline="100ms", replications=3, **keys)
+
+    assert "set params.election_timeout=0.075 " in said
+
+
+def test_a_sweep_prints_its_first_violation_but_no_node_output(tmp_path):
+    (tmp_path / "loud.py").write_text(
+        "from paxos_des import Node\n"
+        "class Loud(Node):\n"
+        "    def on_request(self, request):\n"
+        "        print('chatter')\n"
+        "        assert request.number < 2, 'too many'\n"
+    )
+    command = ("sweep", "--protocol", f"{tmp_path}/loud.py:Loud", "--quick", "--jobs", "1")
+
+    code, printed, errors = in_process(*command, "--out", str(tmp_path / "out"))
+
+    assert (code, "too many" in printed, "chatter" in printed + errors) == (1, True, False)
+    assert "too many" in json.loads(in_process(*command, "--json")[1])["violation"]
