@@ -157,6 +157,8 @@ def timeline(
 def first_difference(one: Sequence[TimelineEvent], other: Sequence[TimelineEvent]) -> int:
     """Return the number of the first event in which two runs differ; -1 if they do not."""
     for number, (event, another) in enumerate(zip(one, other, strict=False)):
+        if event.entries == another.entries:  # much cheaper than their texts
+            continue
         if (event.at_us, event.node, event.text) != (another.at_us, another.node, another.text):
             return number
     return -1 if len(one) == len(other) else max(0, min(len(one), len(other)) - 1)

@@ -6,8 +6,9 @@ import ast
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, TypeVar
 
+from msgspec import Struct
 from simpy import Event
 
 from paxos_des.errors import printable
@@ -45,7 +46,7 @@ _ITEMS_MAX, _LONG_NOTE = 30, 100
 _NOTES_COLUMN, _COLUMNS = 64, 120
 
 
-class Row(NamedTuple):
+class Row(Struct, frozen=True):
     """A line of an opened step. `depth` counts the calls around it."""
 
     kind: Literal["heading", "text", "code", "unused"]
@@ -163,10 +164,12 @@ class Listing:
     def _others(self) -> Iterator[Note]:
         """Yield the values that a step does not replace. A bug may be that it ignores one."""
         call = self._call
-        replaced = [update.path for update in call.updates if not update.is_growth]
+        replaced = {update.path for update in call.updates if not update.is_growth}
+        changed = {path[0] for path in replaced}
         undone = self._undone_paths()
         for path, value in _flattened((), call.after):
-            if value is ELSEWHERE or any(path[: len(other)] == other for other in replaced):
+            is_replaced = path[0] in changed and any(path[: len(it)] == it for it in replaced)
+            if value is ELSEWHERE or is_replaced:
                 continue
             place = StatePlace(call.node, path)
             if self._detail.is_whole or not self._is_setting(place, value):

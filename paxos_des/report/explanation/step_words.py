@@ -17,6 +17,7 @@ from paxos_des.report.steps.store_gets import UnclaimedItem
 from paxos_des.report.story.changes import whole_message
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import (
+    KnownTexts,
     describe_data,
     describe_name,
     message_type,
@@ -39,6 +40,7 @@ class StepWords:
             command = exchange.request["command"]
             self._commands[command[0], command[1]] = command
         self._texts: dict[tuple[int, int], tuple[str, object]] = {}  # each keeps its `id` in use
+        self._parts: KnownTexts = {}
         self._losses = defaultdict[tuple[int, NodeId], list[str]](list)
         for row in story.rows:
             entry = row.entries[0]
@@ -50,7 +52,10 @@ class StepWords:
     def value(self, value: Any, size: int) -> str:
         key = id(value), size
         if key not in self._texts:  # a page shows the same ballot in thousands of lines
-            self._texts[key] = describe_data(value, size, self._matters, self._named), value
+            self._texts[key] = (
+                describe_data(value, size, self._matters, self._named, self._parts),
+                value,
+            )
         return self._texts[key][0]
 
     def is_mentioned(self, name: str, value: Any) -> bool:

@@ -389,7 +389,7 @@ def _alternatives(run: Run, story: Story) -> Iterator[tuple[int, Story]]:
         return
     end_us = story.rows[-1].at_us if story.rows else 0
     for number, other in without_each_override(run, 2 * end_us + 1):
-        if story.focus in other.slots:
+        if story.focus is not None and story.focus in other.slots:
             other.focus = story.focus
             other.reader.add_promises(story.focus, other.judged_row, ())
         yield number, other

@@ -9,6 +9,8 @@ from typing import Any
 
 from paxos_des.node import Node
 from paxos_des.node.storage import Storage
+from paxos_des.node.values.classes import SCALARS
+from paxos_des.report.change_probe import ChangeProbe
 from paxos_des.report.differences import updates_between, value_at
 from paxos_des.report.snapshots import Copier, is_same, is_variable, is_whole, node_attributes
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
@@ -38,7 +40,8 @@ class LineObserver:
         self._states, self._node, self._end_line = states, node, end_line
         self._copier: Copier | None = None
         self._attributes: Attributes = {}
-        self._items = 0
+        self._probe = ChangeProbe()  # for `_attributes`
+        self._items = self._items_per_copy = 0
         self.waiting: RanLine | None = None
         if self.is_detailed:
             self._attributes = self._copy_attributes()
@@ -63,7 +66,7 @@ class LineObserver:
         present = self._attributes
         if place.path[0] not in present:
             present = {place.path[0]: self.snapshot(self._states.variable_at(place))}
-        elif may_be_new:
+        elif may_be_new and not self._is_unchanged():
             copier = self._new_copier()
             present = copier.copy_attributes(node_attributes(self._node), present)
             self._items += copier.items
@@ -76,19 +79,30 @@ class LineObserver:
         return self._copier is None or id(value) in self._copier.places or type(value) is Storage
 
     def snapshot(self, value: object) -> Any:
-        return None if self._copier is None else self._copier.copy(value)
+        if self._copier is None:
+            return None
+        return value if type(value) in SCALARS else self._copier.copy(value)
 
     def note_effects(self, line: RanLine | None) -> bool:
         if self._end_line is None:
             return True
         self._end_line(line, self.waiting)
-        if line is not None:
+        if line is not None and not self._is_unchanged():
             before, self._attributes = self._attributes, self._copy_attributes()
             line.updates += updates_between(before, self._attributes)
         if self._items > _ITEMS_MAX and not self.call.code.lacks_large_values:
             self.call.code.lacks_large_values = True
             self._attributes, self._items = self._copy_attributes(), 0
         return self._items <= _ITEMS_MAX
+
+    def _is_unchanged(self) -> bool:
+        """Return whether the last snapshot is still valid. This counts as much work as a new one,
+        because it also takes time in proportion to the node's size.
+        """
+        is_unchanged = self._probe.is_unchanged()
+        if is_unchanged:
+            self._items += self._items_per_copy
+        return is_unchanged
 
     def _new_copier(self) -> Copier:
         return copier_for(
@@ -97,5 +111,11 @@ class LineObserver:
 
     def _copy_attributes(self) -> Attributes:
         self._items += self._copier.items if self._copier else 0
-        self._copier = self._new_copier()
-        return self._copier.copy_attributes(node_attributes(self._node), self._attributes)
+        copier = self._copier = self._new_copier()
+        probe = self._probe = copier.probe = ChangeProbe()
+        probe.add_collection(vars(self._node), dict)
+        probe.add_collection(self._node.storage, dict)
+        attributes = copier.copy_attributes(node_attributes(self._node), self._attributes)
+        probe.start()
+        copier.probe, self._items_per_copy = None, copier.items
+        return attributes

@@ -11,7 +11,9 @@ import re
 from collections import OrderedDict, deque
 from collections.abc import Callable, Mapping
 from types import FrameType, FunctionType, MappingProxyType, MemberDescriptorType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import Struct
 
 from paxos_des.names import NodeId
 from paxos_des.node import Node
@@ -27,16 +29,17 @@ from paxos_des.report.snapshots import (
     readable_name,
     stored_name,
 )
+from paxos_des.report.steps.statements import Expression
 
 
-class StatePlace(NamedTuple):
+class StatePlace(Struct, frozen=True):
     """Where a value is in the state of a cluster."""
 
     node: NodeId
     path: ValuePath
 
 
-class Found(NamedTuple):
+class Found(Struct, frozen=True):
     """A value, and its place if a node holds it. The value of a missing key is `ABSENT`."""
 
     value: Any
@@ -49,7 +52,7 @@ class UnknownValueError(Exception):
 
 METHOD = object()
 """The value of an attribute that is a method."""
-_FIELD_GETTERS = (MemberDescriptorType, type(StatePlace.node))  # of slots, and of named tuples
+_FIELD_GETTERS = (MemberDescriptorType, type(Expression.node))  # of slots, and of named tuples
 _MAPPINGS = (dict, OrderedDict, MappingProxyType)
 
 
@@ -67,14 +70,25 @@ class Lookup:
         place_of_variable: Callable[[FrameType, str], StatePlace | None],
     ) -> None:
         self._frame, self._place_of, self._place_of_variable = frame, place_of, place_of_variable
+        code = frame.f_code
+        self._local_names = {*code.co_varnames, *code.co_freevars, *code.co_cellvars}
         self.replaced: set[str] = set()  # variables that this step has assigned
 
     def find(self, node: ast.expr) -> Found:
         """Return the value of an expression, or raise an `UnknownValueError`."""
-        value, place = self._find(node)
+        if type(node) is ast.Name:
+            found = self._variable(node.id)
+        elif type(node) is ast.Attribute:
+            found = _attribute(self._present(node.value), self._mangled(node.attr))
+        else:
+            found = self._find_item(node)
+        value = found.value
+        if type(value) in SCALARS or value is METHOD:
+            return found
         if issubclass(type(value), Node) and "name" in vars(value):
             return Found(value, StatePlace(value.name, ()))
-        return Found(value, self._place_of(value) or place)
+        place = self._place_of(value)
+        return found if place is None else Found(value, place)
 
     def missing_item(self, node: ast.Subscript, key: object) -> Found:
         """Return the place of the key for which an expression has raised a KeyError."""
@@ -85,25 +99,22 @@ class Lookup:
         found = _item(items, self._present(key).value, "__contains__")
         return found.place if found.value is ABSENT else None
 
-    def _find(self, node: ast.expr) -> Found:
+    def _find_item(self, node: ast.expr) -> Found:
         match node:
-            case ast.Name(name):
-                return self._variable(name)
-            case ast.Attribute(owner, name):
-                return _attribute(self._present(owner), self._mangled(name))
             case ast.Subscript(owner, key):
                 return _item(self._present(owner), self._present(key).value, "__getitem__")
             case ast.Call(ast.Attribute(owner, "get" | "pop" as method), [key, *defaults], []):
                 return self._get(self._present(owner), method, key, defaults)
             case ast.Call(ast.Name("len"), [argument], []) if self._variable("len").value is len:
-                value, place = self._present(argument)
-                return Found(_built_in(value, "__len__").__len__(value), place)
+                found = self._present(argument)
+                return Found(_built_in(found.value, "__len__").__len__(found.value), found.place)
         return Found(self._key(node))
 
     def _mangled(self, name: str) -> str:
         """Return the name that the code uses. Python adds that of the class to a private one."""
-        is_private = name.startswith("__") and not name.endswith("__")
-        used = self._frame.f_code.co_names if is_private else ()
+        if not name.startswith("__") or name.endswith("__"):
+            return name
+        used = self._frame.f_code.co_names
         return next((one for one in used if re.fullmatch(rf"_[^_]\w*{name}", one)), name)
 
     def _key(self, node: ast.expr) -> Any:
@@ -137,15 +148,18 @@ class Lookup:
         return value
 
     def _variable(self, name: str) -> Found:
-        frame, code = self._frame, self._frame.f_code
-        scopes: tuple[Mapping[str, Any], ...] = (frame.f_globals, frame.f_builtins)
-        if name in code.co_varnames or name in code.co_freevars or name in code.co_cellvars:
-            scopes = (frame.f_locals,)
-        for scope in scopes:
-            if name in scope:
-                place = None if name in self.replaced else self._place_of_variable(frame, name)
-                return Found(scope[name], place)
-        raise UnknownValueError
+        frame = self._frame
+        scope: Mapping[str, Any] = frame.f_builtins
+        if name in self._local_names:
+            scope = frame.f_locals
+        elif name in frame.f_globals:
+            scope = frame.f_globals
+        try:
+            value = scope[name]
+        except KeyError:
+            raise UnknownValueError from None
+        has_place = name not in self.replaced and not issubclass(type(value), Node)
+        return Found(value, self._place_of_variable(frame, name) if has_place else None)
 
     def _get(self, owner: Found, method: str, key: ast.expr, defaults: list[ast.expr]) -> Found:
         if _built_in(owner.value, method) not in _MAPPINGS:
@@ -163,7 +177,7 @@ def _attribute(owner: Found, name: str) -> Found:
     value, kind = owner.value, type(owner.value)
     shown = readable_name(name, plain_attributes(value)) if "__" in name else name
     place = _below(owner.place, FieldName(shown))
-    if type(_of_class(kind, "__getattribute__")) is FunctionType:
+    if type(kind.__getattribute__) is FunctionType:
         raise UnknownValueError
     if issubclass(kind, type):
         return Found(_plain(_of_class(value, name)))

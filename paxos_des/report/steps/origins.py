@@ -3,6 +3,7 @@
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from operator import attrgetter
 from typing import NamedTuple
 
 from paxos_des.names import NodeId
@@ -11,6 +12,8 @@ from paxos_des.report.differences import value_at
 from paxos_des.report.snapshots import ABSENT, TOO_LARGE, is_same
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.steps.lookups import StatePlace
+
+_number_of = attrgetter("number")
 
 
 class Origin(NamedTuple):
@@ -31,6 +34,7 @@ class Origins:
         self._candidates: dict[tuple[NodeId, str], list[HandlerCall]] = {}
         # By place, the steps that are known to keep its value. A page asks again for each step.
         self._keeping = defaultdict[StatePlace, set[int]](set)
+        self._last_setters: dict[tuple[StatePlace, int], Origin] = {}
         for call in calls:
             self.of_node[call.node].append(call)
             if call.envelope is not None:
@@ -51,7 +55,7 @@ class Origins:
         """Yield the steps before a number that have changed a value, the last first."""
         path, name = place.path, place.path[0]
         candidates = self._candidates_for(place.node, name)
-        end = bisect_left(candidates, number, key=lambda call: call.number)
+        end = bisect_left(candidates, number, key=_number_of)
         keeping = self._keeping[place]
         for call in map(candidates.__getitem__, reversed(range(end))):
             if call.number in keeping:
@@ -72,7 +76,13 @@ class Origins:
                 keeping.add(call.number)
 
     def setter(self, place: StatePlace, number: int) -> Origin | None:
-        return next(self.setters(place, number), None)
+        """Return the first of `setters`. It stays the same until the next candidate step."""
+        candidates = self._candidates_for(place.node, place.path[0])
+        key = place, bisect_left(candidates, number, key=_number_of)
+        origin = self._last_setters.get(key) or next(self.setters(place, number), None)
+        if origin is not None and origin.is_exact:
+            self._last_setters[key] = origin
+        return origin
 
     def _candidates_for(self, node: NodeId, name: str) -> list[HandlerCall]:
         """Return the steps that may change an attribute. Snapshots share what is unchanged."""

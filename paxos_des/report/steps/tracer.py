@@ -8,11 +8,13 @@ import sys
 from collections.abc import Container, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import lru_cache
 from inspect import CO_COROUTINE, CO_GENERATOR
 from pathlib import Path
 from types import CodeType, FrameType, GeneratorType, ModuleType
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
+from msgspec import Struct
 from simpy import Environment, Event
 
 from paxos_des.cluster.eventually_watch import EventuallyWatch
@@ -42,7 +44,7 @@ _RUN_PROTOCOL_CODE = frozenset(
 _ENDS_OF_LOOPS = (StopIteration, StopAsyncIteration, GeneratorExit)
 
 
-class Read(NamedTuple):
+class Read(Struct, frozen=True):
     """An expression, a snapshot of its value, and where a node holds that."""
 
     expression: Expression
@@ -86,6 +88,7 @@ class FunctionCall:
 class Observer(Protocol):
     """What a tracer needs to know about the nodes."""
 
+    is_detailed: bool
     waiting: RanLine | None
     """The last line in which a process has begun to wait. The tracer sets it."""
 
@@ -249,9 +252,11 @@ class CodeTracer:
         except UnknownValueError:
             return
         name, value = expression.text, found.value
-        is_variable = isinstance(expression.node, ast.Name) and name not in running.mutable
-        is_object = not expression.is_varying and type(value) not in SCALARS and _is_data(value)
-        if is_variable and is_object and not self._observer.is_attribute(value):
+        if name == "self" and issubclass(type(value), Node):
+            return  # the most common read, and one that is never shown
+        is_variable = type(expression.node) is ast.Name and name not in running.mutable
+        is_object = is_variable and not expression.is_varying and type(value) not in SCALARS
+        if is_object and not self._observer.is_attribute(value) and _is_data(value):
             running.mutable[name] = self._observer.snapshot(value)
         self._add_read(running, expression, found)
         line = running.call.lines[-1]
@@ -265,8 +270,10 @@ class CodeTracer:
         reads = running.call.lines[-1].reads
         whole = _whole_of(expression.node)
         index = None
-        if whole is not None:
-            index = next((at for at in reversed(range(len(reads))) if _is(reads[at], whole)), None)
+        for at in reversed(range(len(reads))) if reads and whole is not None else ():
+            if _is(reads[at], whole):
+                index = at
+                break
         if index is not None:
             if _keeps_whole(running.lookup, expression, found):
                 return
@@ -285,24 +292,27 @@ class CodeTracer:
         if not running.call.lines:
             return
         line = running.call.lines[-1]
-        statement, variables = line.statement, running.frame.f_locals
+        statement = line.statement
         if statement.is_condition and line.error is None:
             if following is not None and statement.has_in_body(following):
                 line.outcome = True
             elif running.ends != "yields" and running.call.function.has_outcome(statement):
                 line.outcome = False
-        before = {name: one for name, one in running.mutable.items() if name in variables}
-        after = {}
-        for name in (*running.assigned, *before):
-            if name in variables and _is_data(variables[name]):
-                after[name] = self._observer.snapshot(variables[name])
-        before = {name: before[name] for name in after if name not in running.assigned}
-        if after:
-            line.variables += updates_between(before, after)
+        if self._observer.is_detailed and (running.assigned or running.mutable):
+            line.variables += self._variable_updates(running)
         running.assigned.clear()
         running.passed.clear()
         running.mutable.clear()
         self._note_effects(line)
+
+    def _variable_updates(self, running: _Running) -> list[Update]:
+        variables, before, after = running.frame.f_locals, {}, {}
+        for name in (*running.assigned, *running.mutable):
+            if name in variables and _is_data(variables[name]):
+                after[name] = self._observer.snapshot(variables[name])
+                if name not in running.assigned:
+                    before[name] = running.mutable[name]
+        return updates_between(before, after)
 
     def _on_exception(self, running: _Running, error: BaseException) -> None:
         running.ends = "raises"
@@ -373,10 +383,10 @@ def _leaves_with(statement: Statement, earlier: Statement) -> bool:
 
 def _whole_of(node: ast.expr) -> ast.expr | None:
     """Return the `log` of `log[3]`, `log.term`, `log.get(3)` and `len(log)`."""
+    if isinstance(node, (ast.Attribute, ast.Subscript)):
+        return node.value
     match node:
-        case ast.Attribute(whole) | ast.Subscript(whole) | ast.Call(ast.Attribute(whole)):
-            return whole
-        case ast.Call(ast.Name("len"), [whole]):
+        case ast.Call(ast.Attribute(whole)) | ast.Call(ast.Name("len"), [whole]):
             return whole
     return None
 
@@ -400,6 +410,11 @@ def _keeps_whole(lookup: Lookup, expression: Expression, found: Found) -> bool:
 
 def _is_data(value: object) -> bool:
     """Return False for functions, classes and the parts of the simulator."""
-    is_machinery = issubclass(type(value), (ModuleType, Runtime, GeneratorType, Environment, Event))
-    is_machinery = is_machinery or type(value).__module__ == "random"
-    return not (is_machinery or value is METHOD or callable(value))
+    kind: Any = type(value)
+    return not (value is METHOD or callable(value) or _is_machinery(kind))
+
+
+@lru_cache(maxsize=1024)
+def _is_machinery(kind: Any) -> bool:
+    classes = ModuleType, Runtime, GeneratorType, Environment, Event
+    return issubclass(kind, classes) or kind.__module__ == "random"

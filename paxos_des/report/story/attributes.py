@@ -2,7 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Collection
-from typing import Any, NamedTuple
+from typing import Any
+
+from msgspec import Struct
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId, group_of
@@ -21,13 +23,18 @@ from paxos_des.report.snapshots import (
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.steps.node_states import Attributes, NodeState
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
-from paxos_des.report.value_text import describe_data
+from paxos_des.report.value_text import KnownTexts, describe_data
 
 
-class _Attribute(NamedTuple):
+class _Attribute(Struct, frozen=True):
     value: Any = None
     text: str = ""
     """Empty if the value is None or empty."""
+
+
+_TEXTS_MAX = 10_000  # or a long run would keep all its snapshots alive
+_NOTHING = _Attribute()
+_COLLECTIONS = list, dict, ObjectCopy
 
 
 class AttributeRecorder(Recorder):
@@ -40,6 +47,7 @@ class AttributeRecorder(Recorder):
         self.differences = []
         self._last: dict[NodeId, tuple[Node, dict[str, _Attribute]]] = {}
         self._snapshots: dict[NodeId, NodeState] = {}
+        self._texts: KnownTexts = {}
         self._file_changes: defaultdict[NodeId, list[str]] = defaultdict(list)  # not yet told
 
     def watch(self, cluster: Cluster) -> None:
@@ -54,7 +62,8 @@ class AttributeRecorder(Recorder):
         life, old = self._last.get(node.name, (None, {}))
         new = {}
         for name, value in self._values_of(node, old if life is node else {}).items():
-            new[name] = _read(value, old.get(name, _Attribute()), self.named)
+            earlier = old.get(name, _NOTHING)
+            new[name] = earlier if value is earlier.value else self._read(value, earlier)
         self._last[node.name] = node, new
         file_changes = self._file_changes.pop(node.name, [])
         stalls = self._note_threads(node.name, threads)
@@ -69,7 +78,7 @@ class AttributeRecorder(Recorder):
                     AttributeChange(self._since, node.name, updates, remarks, is_restart)
                 )
         # Collections come last: they would push terms and roles out of view.
-        names = sorted(new, key=lambda name: isinstance(new[name].value, list | dict | ObjectCopy))
+        names = sorted(new, key=lambda name: isinstance(new[name].value, _COLLECTIONS))
         lines = [
             f"{name} = {new[name].text}" for name in names if new[name].text and name[0] != "_"
         ]
@@ -110,9 +119,11 @@ class AttributeRecorder(Recorder):
         ]
         return frozenset(set.intersection(*states)) if states else frozenset()
 
-
-def _read(copy: object, old: _Attribute, named: frozenset[str]) -> _Attribute:
-    if is_same(copy, old.value):
-        return _Attribute(copy, old.text)
-    is_empty = copy is None or (isinstance(copy, Collection) and not copy)
-    return _Attribute(copy, "" if is_empty else describe_data(copy, named=named))
+    def _read(self, copy: object, old: _Attribute) -> _Attribute:
+        if is_same(copy, old.value):
+            return _Attribute(copy, old.text)
+        if copy is None or (isinstance(copy, Collection) and not copy):
+            return _Attribute(copy)
+        if len(self._texts) > _TEXTS_MAX:
+            self._texts.clear()
+        return _Attribute(copy, describe_data(copy, named=self.named, known=self._texts))

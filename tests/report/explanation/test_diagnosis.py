@@ -156,7 +156,7 @@ class Watched(Leader):
 @pytest.mark.parametrize("primaries", ["all", "none"])
 def test_an_invalid_initial_state_shows_the_nodes_that_the_invariant_reads(primaries):
     scenario = Scenario.named("steady").replace(protocol=Watched, initial_primaries=primaries)
-    told = assert_explained(simulate(scenario, seed=0))
+    told = assert_explained(simulate(scenario.replace(horizon="1ms"), seed=0))
 
     assert [one.call.node for one in told.moments] == ["leader-0", "leader-1"]
     assert f'initial_primaries = "{primaries}"' in told.head[-1]
