@@ -8,7 +8,9 @@ from paxos_des.search.drawing.scenario_space import Keys, ScriptedSpace, Space, 
 
 
 def _space_of_kinds(protocol: ProtocolDefinition, fixed: Keys) -> Space:
-    return space_of_nodes(protocol.kinds, fixed)
+    is_asked = protocol.groups_asked or fixed.get("clients_ask", "auto") != "auto"
+    has_clients = bool(is_asked or fixed.get("requests"))
+    return space_of_nodes(protocol.kinds, fixed, has_clients=has_clients)
 
 
 class PropertyHooks(NamedTuple):
