@@ -57,7 +57,7 @@ def test_the_table_has_the_violated_slot_in_ballot_order(slot, title, low, high,
 
 @pytest.mark.parametrize("checks", [None, ["agreement"]])
 def test_the_head_names_the_step_that_breaks_the_rule_and_its_sender(checks):
-    told = assert_explained(scripted_run(overwriting(), checks, disks="on"))
+    told = assert_explained(scripted_run(overwriting(), checks, disks="on", fsync="2ms"))
     (marked,) = [one.call for one in told.moments if "✗ violates proposals" in one.texts]
 
     assert (marked.node, marked.message.line) == ("node-2", 5)
@@ -67,7 +67,12 @@ def test_the_head_names_the_step_that_breaks_the_rule_and_its_sender(checks):
 
 def test_a_vote_that_survives_a_crash_belongs_to_the_step_that_cast_it():
     script = [(ALL, PromiseMade(2)), ((1,), VoteCast(0, 1, "x"))]
-    keys = {"disks": "on", "faults": [{"at": "21001us", "crash": "node-1"}]}
+    keys = {
+        "disks": "on",
+        "fsync": "2ms",
+        "disk_faults": {"torn": 1},
+        "faults": [{"at": "21001us", "crash": "node-1"}],
+    }
     runs = (scripted_run(script, seed=seed, **keys) for seed in range(40))
     told = assert_explained(next(run for run in runs if run.first_violation))
     (marked,) = [one.call for one in told.moments if "✗ violates promises" in one.texts]
