@@ -1,9 +1,11 @@
 """Without a model, an acknowledged write that no node learns gets a warning."""
 
+import shlex
 import warnings
 from random import Random
 
 import pytest
+from shell import in_process
 from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
@@ -38,6 +40,13 @@ class Reader(Server):
     operations = (("get", "x"),)
 
 
+class Postpones(Server):
+    def on_request(self, request):
+        super().on_request(request)
+        if request.number == self.settings["skips"]:
+            self.env.timeout(3).callbacks.append(lambda _: self.learned(2, request))
+
+
 class WithoutLog(Node):
     def on_request(self, request):
         self.reply(request, "ok")
@@ -68,8 +77,8 @@ def test_a_refusal_is_not_a_lost_write(usual, refusal):
     assert simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write is None
 
 
-@pytest.mark.parametrize("protocol", [Reader, WithoutLog])
-def test_reads_and_protocols_without_a_log_lose_nothing(protocol):
+@pytest.mark.parametrize("protocol", [Reader, Postpones, WithoutLog])
+def test_reads_queued_writes_and_protocols_without_a_log_lose_nothing(protocol):
     assert simulate(scenario(protocol, grace_period="2s")).lost_write is None
 
 
@@ -86,6 +95,9 @@ def test_a_write_that_is_learned_late_is_not_lost_whenever_the_run_ends():
 def test_a_lost_write_fails_only_a_strict_search_even_after_resuming(tmp_path):
     for _ in range(2):
         with pytest.warns(UntestedWarning, match="with seed 0, client-0 #1"):
-            report = fuzz(scenario(), 2, strategy="random-delays", folder=tmp_path)
+            report = fuzz(scenario(), 2, folder=tmp_path)
 
         assert (report.verdict, strict_result(report).verdict) == ("ok", "violated")
+
+    _, *arguments = shlex.split(report.about_lost_writes.partition("to reproduce it: ")[2])
+    assert report.lost_writes[0] in in_process(*arguments)[2]
