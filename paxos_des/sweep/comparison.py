@@ -38,7 +38,9 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     protocol = definition_of(common.parse({"protocol": changes["protocol"]}, "")["protocol"])
     if not protocol.kinds:
         return common.replace(**changes)
-    set_for_all = common.failed_acceptors if "failed_acceptors" in common.given_keys else 0
+    # A user who sets both keys has given each protocol its own count.
+    is_shared = "failed_acceptors" in common.given_keys and "failed_nodes" not in common.given_keys
+    set_for_all = common.failed_acceptors if is_shared else 0
     failed = changes.pop("failed_acceptors", set_for_all)
     has_own_size = any(key.partition(".")[0] == "nodes" for key in changes)
     if "acceptors" in changes and not has_own_size:
@@ -50,7 +52,7 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
         return scenario
     counts = {group_of(names[0]): count for names, count in scenario.failed_groups}
     group = _acceptors_of(protocol, "failed_acceptors")
-    counts[group] = max(failed, counts.get(group, 0))  # as in Paxos, if both keys are set
+    counts[group] = max(failed, counts.get(group, 0))  # as in Paxos
     return scenario.replace(failed_nodes=counts)
 
 

@@ -138,6 +138,16 @@ def test_a_client_leaves_a_silent_node(retries):
     assert set(table["latency_us"][0]) == {2_000}
 
 
+def test_a_lost_request_is_retried_at_the_node_that_responds():
+    cut = {"at": "250ms", "cut": ["client-0", "node-1"], "duration": "30ms"}
+
+    table = brief_sweep(
+        {}, protocol=Redirects, failed_nodes=1, faults=[cut], request_timeout="60ms"
+    )
+
+    assert 60_000 < max(table["latency_us"][0]) <= 2 * 60_000 + 2_000
+
+
 def test_clients_of_a_leaderless_protocol_use_every_node():
     keys = {"nodes": 5, "clients": 5, "requests": 200, "max_in_flight": 5}
 
@@ -202,6 +212,14 @@ def test_failed_acceptors_applies_to_each_protocol_of_a_comparison(name, node):
         points_of(vary, STEADY.replace(failed_acceptors=1)),
     ):
         assert [one.scenario.failed_names for one in points] == [("acceptor-0",), (node,)]
+
+
+def test_each_protocol_keeps_its_own_count_of_failures():
+    scenario = STEADY.replace(failed_acceptors=2, failed_nodes=1)
+
+    points, _ = points_of({"protocol": ["multi-paxos", Redirects]}, scenario)
+
+    assert [len(one.scenario.failed_names) for one in points] == [2, 1]
 
 
 def test_a_comparison_is_rejected_if_a_protocol_has_no_acceptors():
