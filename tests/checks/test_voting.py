@@ -114,7 +114,7 @@ HISTORIES = {
     "promise for another slot": (None, [(0, PromiseMade(2, 1)), (0, X)]),
     "two values": ("ballots", [(0, X), (1, VoteCast(0, 1, "y"))]),
     "already chosen": ("proposals", [(0, X), (1, X), (2, Y)]),
-    "still choosable": ("proposals", [(0, X), (0, TWO), (1, Y)]),
+    "still choosable": ("proposals", [(2, ONE), (0, X), (0, TWO), (1, Y)]),
     "no longer choosable": (None, [(0, X), (2, TWO), (1, Y)]),
     "no phase 1": ("proposals", [(0, ONE), (1, Y)]),
     "lowest ballot of its slot": (None, [(0, PromiseMade(1, 1)), (1, Y)]),
