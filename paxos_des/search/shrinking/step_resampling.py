@@ -11,7 +11,9 @@ from typing import Any
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.director import Director, StepPlan, StepRule, StepType, type_of_step
 from paxos_des.cluster.fault_steps import FaultSteps
+from paxos_des.cluster.faults.steps import SendStep
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.possible_runs import WatchedChoices
 from paxos_des.search.shrinking.cuts import DAMAGING, LONG, without_nemesis
@@ -35,6 +37,36 @@ class StepResampler:
     @cached_property
     def kinds(self) -> dict[StepType, FaultKind]:
         """The kind of fault at each step; none if the nemesis has drawn the faults."""
+        return {
+            type_of_step(step): fault.kind
+            for (fault, at_us), step in self._steps.items()
+            if (fault, at_us) not in self._second_faults
+        }
+
+    @cached_property
+    def _second_faults(self) -> set[tuple[Fault, int]]:
+        """The restarts of a custom protocol's nodes during a partition.
+
+        The search adds many of them as `StepRule.then`. The steps that happen to precede them would
+        crowd out the rules that matter.
+        """
+        if not self._found.scenario.definition.kinds:
+            return set()
+        partitions = [
+            range(at_us, at_us + (fault.duration_us or 0))
+            for fault, at_us in self._steps
+            if fault.kind == "partition"
+        ]
+        restarts = set()
+        for (fault, at_us), step in self._steps.items():
+            is_partitioned = any(at_us in period for period in partitions)
+            if fault.kind == "crash" and is_partitioned and not step.is_early:
+                restarts.add((fault, at_us))
+        return restarts
+
+    @cached_property
+    def _steps(self) -> dict[tuple[Fault, int], SendStep]:
+        """The step of each fault, by the fault and its start."""
         found, watches = self._found, list[FaultSteps]()
         if found.scenario.nemesis is None or all(it.key.kind != "fault" for it in found.schedule):
             return {}
@@ -48,9 +80,9 @@ class StepResampler:
         self._oracle.sample(found.scenario, choices, found.events, watch)
         may_draw = found.scenario.nemesis.may_draw
         return {
-            type_of_step(step): fault.kind
+            (fault, at_us): step
             for steps in watches
-            for (fault, _), step in steps.steps.items()
+            for (fault, at_us), step in steps.steps.items()
             if fault.kind in may_draw
         }
 
@@ -91,12 +123,15 @@ class StepResampler:
         random, nemesis = self._random, self._found.scenario.nemesis
         assert nemesis is not None, self._found.scenario.name
         steps = random.shuffled(list(self.kinds))[: random.choice((2, 2, 3))]
+        has_restarts = self._second_faults and random.chance(2)
+        rules = {}
+        for step in steps:
+            kind = self.kinds[step]
+            then: FaultKind | None = "crash" if has_restarts and kind == "partition" else None
+            rules[step] = StepRule(kind, random.choice((1, 1, 2)), is_after=False, then=then)
         return StepPlan(
             nemesis,
-            {
-                one: StepRule(self.kinds[one], random.choice((1, 1, 2)), is_after=False)
-                for one in steps
-            },
+            rules,
             faults=random.choice((2, 4, 4, 6)),
             from_us=nemesis.from_us,
             # A correct protocol may need time to recover from one damage before the next.
