@@ -40,6 +40,10 @@ class Reader(Server):
     operations = (("get", "x"),)
 
 
+class SkipsRepeats(Server):
+    operations = (("add", "x"),)
+
+
 class Postpones(Server):
     def on_request(self, request):
         super().on_request(request)
@@ -77,8 +81,8 @@ def test_a_refusal_is_not_a_lost_write(usual, refusal):
     assert simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write is None
 
 
-@pytest.mark.parametrize("protocol", [Reader, Postpones, WithoutLog])
-def test_reads_queued_writes_and_protocols_without_a_log_lose_nothing(protocol):
+@pytest.mark.parametrize("protocol", [Reader, SkipsRepeats, Postpones, WithoutLog])
+def test_a_request_may_bypass_the_log_or_wait_for_it(protocol):
     assert simulate(scenario(protocol, grace_period="2s")).lost_write is None
 
 
