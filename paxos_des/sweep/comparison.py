@@ -1,10 +1,11 @@
 """Gives every protocol in a sweep the same client, cluster size and failures."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
+from paxos_des.node.params import default_params
 from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
@@ -16,6 +17,30 @@ DEFAULT = "steady"
 
 class NoAcceptorsError(ScenarioError):
     """A sweep counts acceptors, but no group of one of its protocols corresponds to them."""
+
+
+def declared_params(protocols: Iterable[object]) -> set[str]:
+    """Return the names of the params that any of these protocols declares."""
+    names: set[str] = set()
+    for protocol in protocols:
+        name = Scenario().parse({"protocol": protocol}, "vary, ")["protocol"]
+        names.update(*map(default_params, definition_of(name).classes))
+    return names
+
+
+def without_foreign_params(
+    common: Scenario, changes: dict[str, Any], declared: set[str]
+) -> dict[str, Any]:
+    """Return changes that omit the params which only the other compared protocols declare."""
+    if not declared:
+        return changes
+    of_params = {key: changes[key] for key in changes if key.partition(".")[0] == "params"}
+    params = common.parse(of_params, "").get("params", common.params)
+    foreign = declared - declared_params([changes["protocol"]])
+    if foreign.isdisjoint(params):
+        return changes
+    others = {key: changes[key] for key in changes if key not in of_params}
+    return others | {"params": {name: params[name] for name in params if name not in foreign}}
 
 
 def scenario_of_point(common: Scenario, changes: Mapping[str, Any]) -> Scenario:

@@ -2,7 +2,7 @@
 
 import json
 import warnings
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple
 
 import numpy as np
 import pytest
@@ -227,6 +227,55 @@ def test_a_comparison_is_rejected_if_a_protocol_has_no_acceptors():
 
     with pytest.raises(InputError, match="front, back"):
         points_of({"protocol": protocols, "failed_acceptors": [0, 1]}, STEADY)
+
+
+class Elects(Redirects):
+    params: ClassVar = {"election": 1}
+
+    def on_start(self):
+        self.believes("node-1")
+
+
+class Resends(Leaderless):
+    params: ClassVar = {"resend": 1}
+
+
+@pytest.mark.parametrize("step", [1, -1])
+@pytest.mark.parametrize("varied", [{}, {"params.resend": [3]}])
+def test_a_param_applies_to_the_protocols_that_declare_it(step, varied):
+    vary = {"protocol": ["multi-paxos", Elects, Resends][::step]} | varied
+
+    table = brief_sweep(vary, acceptors=3, params={"election": 2, "resend": 4 if varied else 3})
+
+    found = [one["params"] for one in scenarios_of(provenance_of(table))]
+    assert found[::step] == [{}, {"election": 2}, {"resend": 3}]
+
+
+def test_a_param_that_no_protocol_declares_is_rejected():
+    with pytest.raises(InputError, match="one of election, resend"):
+        brief_sweep({"protocol": [Elects, Resends]}, params={"other": 2})
+    with pytest.raises(InputError, match="other"):
+        brief_sweep({"protocol": [Elects, Resends], "params.other": [2]})
+
+
+@pytest.mark.parametrize("other", [Elects, Resends])
+def test_a_comparison_warns_once_of_a_fault_that_finds_no_primary(other):
+    faults = [{"at": "450ms", "fail": "primary"}]
+
+    said = warnings_of(brief_sweep, {"protocol": [other, Leaderless]}, faults=faults)
+
+    (line,) = (line for line in said.splitlines() if "believes()" in line)
+    assert ("protocol=Leaderless" in line) == (other is Elects)
+
+
+@pytest.mark.parametrize("failed_at", ["0ms", "100ms"])
+def test_perfect_runs_print_an_interval_if_a_failure_spared_the_primary(failed_at):
+    keys = ("failed_nodes=1", f"failed_at={failed_at}", "horizon=400ms")
+    command = ("sweep", "--protocol", f"{__file__}:Elects", "--quick", "--deadline", "100ms")
+
+    _, printed, _ = in_process(*command, "--jobs", "1", *(f"--set={key}" for key in keys))
+
+    assert ("100.0% (15.8" in printed) == (failed_at != "0ms")
 
 
 def test_a_single_raft_node_is_its_own_majority():

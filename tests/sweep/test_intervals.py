@@ -166,7 +166,7 @@ def test_runs_without_a_value_are_not_compared() -> None:
         2,
         1,
     ]
-    with pytest.raises(InputError, match="no run with size = 4 has a value of latency_us"):
+    with pytest.raises(InputError, match=r"size = 4 has a value of latency_us .*one of 3, 5"):
         compare(table, "latency_us", by="size", base=4)
 
 
@@ -270,6 +270,27 @@ def test_a_consistent_loss_is_significant_unless_outages_may_hide(keys, primary_
 
     assert (compare(table, "availability", "point", 0)["high"][0] < 0) == is_clear
     assert (summarize(table, "availability")["low"][0] > 0.97) == is_clear
+
+
+@pytest.mark.parametrize(("runs", "lossy"), [(5, 0.3), (20, 0.1), (50, 0.04), (50, 0.2)])
+def test_availability_is_covered_if_most_runs_are_perfect(runs, lossy):
+    random, shape = default_rng(runs), (sized(ci=200, full=2_000), runs)
+    losses = random.exponential(0.03, shape) * (random.random(shape) < lossy)
+    table = swept_shares([np.ones(runs), *(1 - losses)], drop=0.001)
+
+    for found, truth in (
+        (summarize(table, "availability")[1:], 1 - 0.03 * lossy),
+        (compare(table, "availability", "point", 0), -0.03 * lossy),
+    ):
+        assert ((found["low"] <= truth) & (truth <= found["high"])).mean() >= 0.9
+
+
+@pytest.mark.parametrize(("runs", "worse"), [(5, 5), (50, 10), (50, 50)])
+def test_a_clear_loss_against_a_perfect_baseline_is_significant(runs, worse):
+    shares = [*np.linspace(0.97, 0.98, worse), *np.ones(runs - worse)]
+    table = swept_shares([np.ones(runs), shares], drop=0.01)
+
+    assert compare(table, "availability", "point", 0)["high"][0] < 0
 
 
 def test_texts_have_no_mean() -> None:
