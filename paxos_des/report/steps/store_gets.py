@@ -4,6 +4,7 @@ SimPy does not cancel a `get()` when its process is interrupted, or when it lose
 timeout. It stays in the store's queue and takes the next item, in a step that shows no change.
 """
 
+from collections import deque
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -85,14 +86,21 @@ class GetWatcher:
                     self._pending[get] = _PendingGet(f"from #{number}", get.callbacks)
 
     def _is_held(self, get: StoreGet) -> bool:
-        """Return whether an attribute or variable is the event, or directly contains it."""
+        """Return whether an attribute or variable is the event, or contains it."""
         values = list(vars(self._node).values())
         for frame in process_frames(self._node):
             values += frame.f_locals.values()
-        for value in values:
-            parts = value, *parts_of(value), *plain_attributes(value).values()
-            if any(part is get for part in parts):
+        for value in values.copy():
+            if not isinstance(value, Event):  # a condition that has ended still lists its parts
+                values += plain_attributes(value).values()
+        seen: set[int] = set()
+        while values:
+            value = values.pop()
+            if value is get:
                 return True
+            if id(value) not in seen and isinstance(value, dict | list | tuple | set | deque):
+                seen.add(id(value))
+                values += value if isinstance(value, deque) else parts_of(value)
         return False
 
 

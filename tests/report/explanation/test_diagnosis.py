@@ -93,11 +93,11 @@ def won_the_race(env, store):
 
 
 def kept_for_later(env, store):
-    get = store.get()
+    gets = {"jobs": [store.get()]}
     with suppress(simpy.Interrupt):
-        yield get
+        yield gets["jobs"][0]
     yield env.timeout(0.1)
-    yield get
+    yield gets["jobs"][0]
 
 
 def stall_after(first_wait):
