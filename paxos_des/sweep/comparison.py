@@ -10,6 +10,7 @@ from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.text import warn_about_input
 
 DEFAULT = "steady"
 """The scenario that is swept if there is no other."""
@@ -63,12 +64,10 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     protocol = definition_of(common.parse({"protocol": changes["protocol"]}, "")["protocol"])
     if not protocol.kinds:
         return common.replace(**changes)
-    # A user who sets both keys has given each protocol its own count.
-    is_shared = "failed_acceptors" in common.given_keys and "failed_nodes" not in common.given_keys
-    set_for_all = common.failed_acceptors if is_shared else 0
-    failed = changes.pop("failed_acceptors", set_for_all)
-    has_own_size = any(key.partition(".")[0] == "nodes" for key in changes)
-    if "acceptors" in changes and not has_own_size:
+    changed = {key.partition(".")[0] for key in changes}
+    changes = _shared_counts(common, protocol, changed) | changes
+    failed = changes.pop("failed_acceptors", 0)
+    if "acceptors" in changes and "nodes" not in changed:
         given = dict(common.nodes.groups)
         sizes = {group: given.get(group, DEFAULT_NODES) for group in protocol.kinds}
         changes["nodes"] = sizes | {_acceptors_of(protocol, "acceptors"): changes.pop("acceptors")}
@@ -79,6 +78,27 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     group = _acceptors_of(protocol, "failed_acceptors")
     counts[group] = max(failed, counts.get(group, 0))  # as in Paxos
     return scenario.replace(failed_nodes=counts)
+
+
+def _shared_counts(
+    common: Scenario, protocol: ProtocolDefinition, changed: set[str]
+) -> dict[str, int]:
+    """Return the acceptor counts that are set for all points and also apply to a custom protocol.
+
+    With `failed_nodes` or `nodes`, the user has given that protocol a count of its own.
+    """
+    given = common.given_keys | changed
+    if "failed_acceptors" not in given or "failed_nodes" in given:
+        return {}
+    if len(protocol.kinds) > 1 and "acceptor" not in protocol.kinds:
+        if "failed_acceptors" not in changed and common.failed_acceptors:
+            groups = ", ".join(protocol.kinds)
+            warn_about_input(f"failed_acceptors applies to none of {groups} (set failed_nodes)")
+        return {}
+    counts = {"failed_acceptors": common.failed_acceptors}
+    if "acceptors" in given and "nodes" not in given:  # two of five is not two of three
+        counts["acceptors"] = common.acceptors
+    return counts
 
 
 def _acceptors_of(protocol: ProtocolDefinition, key: str) -> str:

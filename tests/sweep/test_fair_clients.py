@@ -11,7 +11,7 @@ from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.sweep import provenance_of, read_plan, sweep
+from paxos_des.sweep import provenance_of, read_plan, summarize, sweep
 from paxos_des.sweep.plan import points_of
 from paxos_des.sweep.provenance import scenarios_of
 
@@ -220,6 +220,55 @@ def test_each_protocol_keeps_its_own_count_of_failures():
     points, _ = points_of({"protocol": ["multi-paxos", Redirects]}, scenario)
 
     assert [len(one.scenario.failed_names) for one in points] == [2, 1]
+
+
+def test_a_point_keeps_its_own_count_of_failures():
+    vary = {"protocol": [Redirects], "failed_nodes": [1]}
+
+    points, _ = points_of(vary, STEADY.replace(failed_acceptors=2))
+
+    assert len(points[0].scenario.failed_names) == 1
+
+
+def test_shared_failures_come_with_the_shared_size():
+    points, _ = points_of(
+        {"protocol": [Redirects]}, STEADY.replace(acceptors=7, failed_acceptors=2)
+    )
+
+    assert (len(points[0].scenario.leader_names), len(points[0].scenario.failed_names)) == (7, 2)
+
+
+def test_a_protocol_without_acceptors_is_compared_with_a_paxos_that_has_lost_some():
+    protocols = ["multi-paxos", {"front": Leaderless, "back": Redirects}]
+
+    with pytest.warns(UserWarning, match="none of front, back"):
+        points, _ = points_of({"protocol": protocols}, STEADY.replace(failed_acceptors=1))
+
+    assert [len(one.scenario.failed_names) for one in points] == [1, 0]
+
+
+class RedirectsToBackEnd(Node):
+    def on_request(self, request):
+        if self.name == "front-1":
+            self.reply(request)
+        elif self.name.startswith("front"):
+            self.redirect(request, "back-0")
+
+
+@pytest.mark.parametrize("routing", ["sticky", "round-robin"])
+def test_a_client_returns_from_a_silent_node_that_it_would_not_ask(routing):
+    groups = {"front": RedirectsToBackEnd, "back": RedirectsToBackEnd}
+    scenario = Scenario(protocol=groups, clients_ask="front", client_routing=routing, requests=1)
+
+    assert simulate(scenario).stats.answered == 1
+
+
+def test_a_table_with_reordered_columns_and_no_provenance_is_summarized():
+    table = sweep({"nodes": [1]}, protocol=Leaderless, replications=2, horizon="1.2s")
+    table = table[sorted(table)]
+    table.attrs.clear()
+
+    assert len(summarize(table, "availability", by="nodes")) == 1
 
 
 def test_a_comparison_is_rejected_if_a_protocol_has_no_acceptors():
