@@ -4,7 +4,7 @@ from itertools import pairwise
 import pytest
 from garbage import only_new_garbage
 from hypothesis import Phase, given, seed, settings
-from search.fuzzing.strategies import long_timeouts
+from search.fuzzing.strategies import long_timeouts, synod
 from shell import ROOT
 from sizes import sized
 
@@ -91,6 +91,23 @@ def test_one_node_is_stopped_at_a_time_also_with_second_faults():
     found = [spans(short, ("crash", "pause")) for short in short_runs(RAFT, 80)]
     assert sum(map(len, found)) > 40
     assert all(end < start for some in found for (_, end), (start, _) in pairwise(some))
+
+
+def test_a_leader_is_mostly_cut_off_with_one_acceptor_and_may_restart_meanwhile():
+    scenario = OWN.replace(protocol={"acceptor": synod.Acceptor, "proposer": synod.Proposer})
+    search, companions, restarts = StepFaults(scenario, CHECKS), [], set()
+    for number in range(60):
+        leader = None
+        faults = list(map(fault_of, search.try_short(number).faults))
+        for fault in [] if search.has_shifted else faults:
+            if fault.kind == "partition" and fault.groups[0][0].startswith("proposer"):
+                leader, *others = fault.groups[0]
+                companions.append([name.partition("-")[0] for name in others])
+            elif fault.kind == "crash" and fault.nodes == (leader,):
+                restarts.add(number)
+
+    assert companions.count(["acceptor"]) > 0.7 * len(companions)
+    assert len(restarts) > 1
 
 
 def test_no_voter_stops_if_the_bound_is_used_up():
