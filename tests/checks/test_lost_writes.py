@@ -68,6 +68,13 @@ def test_a_write_is_lost_if_the_log_moves_past_it(result):
         assert simulate(scenario(params={"usual": result, "skipped": result})).lost_write
 
 
+def test_a_write_is_lost_even_if_the_workload_never_ends():
+    endless = scenario(requests=1_000, delay="100ms", request_timeout="1s", horizon="1s")
+
+    with pytest.warns(UntestedWarning, match="client-0 #1"):
+        simulate(endless)
+
+
 def test_the_last_write_is_lost_only_if_the_run_continues():
     assert simulate(scenario(params={"skips": 2})).lost_write is None
     with pytest.warns(UntestedWarning, match="client-0 #2"):

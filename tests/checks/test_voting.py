@@ -203,15 +203,20 @@ class ReportsOnce(Node):
     def run(self):
         yield self.sleep(0.01)
         if "vote" not in self.storage:
+            self.storage["promised"] = 1
             self.storage["vote"] = "x"
+            self.send(self.name, X)
             self.emit(X)
 
 
-@pytest.mark.parametrize("when", ["before-durable", "after-durable"])
-def test_a_vote_counts_exactly_if_it_survives_a_crash(when):
-    crash = {"at": "1ms", "crash": "node-0", "when": when, "duration": "50ms"}
+@pytest.mark.parametrize("when", ["now", "before-durable", "after-durable", "after-send"])
+@pytest.mark.parametrize("fsync", ["0us", "uniform 100us 2ms"])
+def test_a_vote_counts_exactly_if_it_survives_a_crash(when, fsync):
+    at = "11ms" if when == "now" else "1ms"
+    crash = {"at": at, "crash": "node-0", "when": when, "duration": "50ms"}
+    keys = {"protocol": ReportsOnce, "nodes": 1, "faults": [crash], "fsync": fsync}
+    for seed in range(sized(ci=6, full=200)):
+        run = play(seed=seed, schedule=(), record="trace", disk_faults={"torn": 1}, **keys)
 
-    run = play(protocol=ReportsOnce, nodes=1, faults=[crash], fsync="1ms")
-
-    events = [entry["event"] for entry in run.trace]
-    assert (events.count("crash"), events.count("emit")) == (1, 1)
+        events = [entry["event"] for entry in run.trace]
+        assert (events.count("crash"), events.count("emit")) == (1, 1), seed
