@@ -7,8 +7,10 @@ from sizes import sized
 
 from experiments import simpy_paxos
 from paxos_des import Scenario, simulate
+from paxos_des.checks import CHECKS
 from paxos_des.errors import InputError
 from paxos_des.search import explore, fuzz
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.testing import assert_fixed
 from paxos_des.testing.examples import example_of
 
@@ -19,6 +21,8 @@ BUGS = {
     "minority": ("len(replies) > ", "len(replies) >= "),
 }
 WITHOUT_REPORTS = ("self.emit(", "id(")
+TAKEN = "request = yield next_request\n"
+EARLY_REPLY = (TAKEN, f"{TAKEN}{' ' * 16}if request.operation[0] == 'put': self.reply(request)\n")
 
 
 def with_bug(name, folder):
@@ -65,13 +69,21 @@ def test_a_forgotten_promise_breaks_a_rule_and_its_fix_is_confirmed(tmp_path):
 
 
 def test_the_model_finds_a_write_that_is_acknowledged_too_early(tmp_path):
-    taken = "request = yield next_request\n"
-    early = f"{taken}{' ' * 16}if request.operation[0] == 'put': self.reply(request)\n"
-    protocol = edited(tmp_path / "early.py", (taken, early))
+    protocol = edited(tmp_path / "early.py", EARLY_REPLY)
 
     report = fuzz(protocol=protocol, seeds=200, max_failures=1, shrink=False)
 
     assert report.bugs[0].failure.check == "linearizability"
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+def test_a_write_lost_to_faults_at_steps_is_lost_again_by_its_schedule(tmp_path):
+    protocol = edited(tmp_path / "no_model.py", EARLY_REPLY, ("model = key_value_store", ""))
+    search = StepFaults(Scenario.named("own").replace(protocol=protocol), CHECKS)
+
+    found = next(attempt for attempt in map(search.attempt, range(100)) if attempt.lost_write)
+
+    assert simulate(found.scenario, schedule=found.schedule()).lost_write == found.lost_write
 
 
 def test_reports_do_not_change_the_search_for_a_disagreement(tmp_path):
