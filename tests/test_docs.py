@@ -142,7 +142,7 @@ def test_each_key_is_described_once_and_those_of_old_rules_with_the_formats() ->
 
     assert old == [one.key for one in CORRECTIONS]
     assert sorted(current + old) == sorted(key.removesuffix("_us") for key in FIELDS), (
-        "list each key in KEY_GROUPS of docs/reference.py, and run `make reference`"
+        "list each key in KEY_GROUPS of cli/key_help.py, and run `make reference`"
     )
 
 

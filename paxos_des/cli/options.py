@@ -180,7 +180,10 @@ def _scenario(default: str) -> Argument:
     )
 
 
-SCENARIO = _scenario("The default is `2009`, or `own` for a custom protocol.")
+SCENARIO = _scenario(
+    "The default is `2009` (1,000 requests, with two of five acceptors down), or `own` (three "
+    "nodes with random faults) for a custom protocol."
+)
 SEARCHED_SCENARIO = _scenario(
     "By default, Paxos is tested with random scenarios, and a custom protocol with variations of "
     "`own` and `lasting`."
@@ -201,7 +204,8 @@ SETTINGS = Option(
     ["--set", "settings"],
     multiple=True,
     metavar="KEY=VALUE",
-    help="Set a scenario key, e.g. drop=0.2 for 20% message loss. May be repeated.",
+    help="Set a scenario key, e.g. drop=0.2 for 20% message loss. `scenarios --keys` lists "
+    "the keys. May be repeated.",
 )
 TRUST = Option(
     ["--trust"],

@@ -2,12 +2,14 @@
 
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+from pages import DOCS, ROOT
 from shell import in_process
 
 from paxos_des import __version__
@@ -91,3 +93,33 @@ def test_the_help_names_the_command_that_turns_completion_on() -> None:
         env=environment, capture_output=True, text=True, check=True,
     )  # fmt: skip
     assert "complete -o" in done.stdout
+
+
+@pytest.mark.parametrize("name", Scenario.names())
+def test_a_printed_scenario_can_be_saved_and_loaded(name: str, tmp_path: Path) -> None:
+    path = tmp_path / f"{name}.toml"
+    path.write_text(in_process("scenarios", name)[1], encoding="utf-8")
+    keys = json.loads(in_process("scenarios", name, "--json")[1])["scenario"]
+
+    assert Scenario.load(path) == Scenario(**keys) == Scenario.named(name)
+
+
+def test_the_listed_keys_are_those_of_the_reference() -> None:
+    page = DOCS["reference/scenario-keys.md"]
+    documented = re.findall(r"(?m)^\| `(\w+)`(†?) \| `?(.*?)`? \|", page)
+
+    printed = in_process("scenarios", "--keys")[1].replace("Paxos only; ", "†")
+
+    assert re.findall(r"(?m)^  (\w+) .*\[(†?)default: (.*)]$", printed) == documented
+    assert "](" not in printed
+    assert {(ROOT / path).is_file() for path in re.findall(r"docs/\S+\.md", printed)} == {True}
+
+
+def test_the_listed_defaults_give_the_default_scenario() -> None:
+    keys = json.loads(in_process("scenarios", "--keys", "--json")[1])
+
+    assert Scenario(**{name: key["default"] for name, key in keys.items()}) == Scenario()
+
+
+def test_a_scenario_name_and_keys_exclude_each_other() -> None:
+    assert in_process("scenarios", "duel", "--keys")[:2] == (2, "")

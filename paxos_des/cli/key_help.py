@@ -1,0 +1,67 @@
+"""Descriptions of the scenario keys, for `scenarios --keys` and the manual.
+
+Each description is the docstring below the key's declaration.
+"""
+
+import ast
+import inspect
+from itertools import pairwise
+from typing import NamedTuple
+
+from paxos_des.paxos import MULTI_PAXOS
+from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
+
+KEY_GROUPS = {
+    "The cluster": "acceptors quorums leaders protocol nodes params name",
+    "The network": """delay drop duplicate links bandwidth transport transport_retry latency_matrix
+        regions intra_region_delay pump pump_wait pump_skip""",
+    "Faults": """faults nemesis random_failures failed_acceptors failed_leaders failed_nodes
+        failure_probability failed_at failed_for failed_order""",
+    "Requests": """clients requests state_machine operations key_count max_in_flight arrivals
+        think_min think_max interarrival_min interarrival_max arrival_rate clients_ask first_contact
+        client_routing
+        request_timeout request_timeout_max retry_jitter client_retries timed_out""",
+    "The end of a run": """stop_when horizon grace_period liveness_deadline handler_cpu_limit
+        event_limit""",
+    "Disks, clocks and processors": """disks fsync disk_faults clocks receive_cost send_cost
+        stall_max""",
+    "Paxos leader election": """initial_primaries heartbeats heartbeat_interval heartbeat_timeout
+        elections check_quorum backoff_min backoff_max""",
+    "The Paxos log": """phase1 window batch_size batch_wait max_slots retransmit_timeout
+        gap_timeout catch_up_interval catch_up_batch snapshot_interval peer_timeout""",
+    "Leases and reconfiguration in Paxos": """reads lease_duration max_clock_drift reconfigurations
+        reconfiguration_lag standby_acceptors""",
+    "Keys that shrinking sets": "default_seed recovery_bound",
+}
+"""The scenario keys by subject. Each key is here, or else in `CORRECTIONS`."""
+
+
+class KeyHelp(NamedTuple):
+    """A key's default as written in a scenario file, and its description in Markdown."""
+
+    default: object
+    text: str
+    is_paxos_only: bool
+
+
+def described_keys() -> dict[str, KeyHelp]:
+    """Return the help for every key, including the keys that only old files need."""
+    fields = declared_keys(CommonKeys, MULTI_PAXOS.settings_type)
+    defaults = format_keys({name: field.default for name, field in fields.items()})
+    paxos_texts = attribute_docs(MULTI_PAXOS.settings_type)
+    texts = attribute_docs(CommonKeys) | paxos_texts
+    return {
+        key: KeyHelp(default, texts[name], name in paxos_texts)
+        for (key, default), name in zip(defaults.items(), fields, strict=True)
+    }
+
+
+def attribute_docs(declared: type) -> dict[str, str]:
+    """Return the docstring below each attribute of a class."""
+    found = ast.parse(inspect.getsource(declared)).body[0]
+    assert isinstance(found, ast.ClassDef)
+    return {
+        ast.unparse(attribute.target): " ".join(ast.literal_eval(doc.value).split())
+        for attribute, doc in pairwise(found.body)
+        if isinstance(attribute, ast.AnnAssign) and isinstance(doc, ast.Expr)
+    }
