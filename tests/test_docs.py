@@ -1,12 +1,13 @@
 """The pages in `docs/`: their links, commands, snippets and files work, and nothing is missing."""
 
+import inspect
 import json
 import re
 import shutil
 import tomllib
 from pathlib import Path
 from pkgutil import resolve_name
-from textwrap import indent
+from textwrap import dedent, indent
 from typing import Literal, NamedTuple, get_args, get_origin
 
 import pytest
@@ -97,6 +98,14 @@ def test_snippets_import_only_from_the_front_doors() -> None:
     )
 
     assert set(modules) == {"", ".search", ".testing", ".sweep", ".paxos", ".checks"}
+
+
+@pytest.mark.parametrize("name", ["paxos_des", "paxos_des:Scenario", "paxos_des:Node"])
+def test_the_example_in_the_built_in_help_runs(name: str, tmp_path: Path) -> None:
+    text = inspect.getdoc(resolve_name(name)) or ""
+    (example,) = re.findall(r"\n\n(    from .*?assert .*?)\n\n(?=\S)", text, re.DOTALL)
+
+    run_python(dedent(example), tmp_path)
 
 
 def test_the_simpy_guide_shows_the_real_example() -> None:

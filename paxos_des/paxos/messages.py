@@ -18,7 +18,11 @@ from paxos_des.paxos.types import Ballot, Slot, Value, Vote
 
 
 class Prepare(Message, frozen=True, gc=False):
-    """Phase 1a: asks for a promise not to vote below `ballot`, and for the votes cast."""
+    """Phase 1a: asks for a promise not to vote below `ballot`, and for the votes cast.
+
+    With a `slot`, it concerns only that slot. Otherwise, the promise covers the whole log, and the
+    acceptor reports its votes from `from_slot` onwards.
+    """
 
     ballot: Ballot  # the leader's ballot
     slot: Slot | None = None  # the one slot that it is about; None: all slots

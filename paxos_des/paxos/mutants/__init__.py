@@ -16,7 +16,7 @@ __all__ = ["MUTANTS", "Mutant", "mutant_named", "register_mutant"]
 
 
 def mutant_named(name: str) -> Mutant:
-    """Return a mutant by name."""
+    """Return a built-in bug, such as "volatile-vote"; `paxos-des mutants` lists the names."""
     if not isinstance(name, str):
         raise InputError(mismatch("name", "the name of a mutant", describe_input(name)))
     name = name if name in MUTANTS else compat("old_keys").new_mutant(name)

@@ -96,7 +96,11 @@ def shrink(
     on_progress: Callable[[Failure], object] | None = None,
     on_run: Callable[[int], object] | None = None,
 ) -> Shrunk:
-    """Make a failure as small as possible; only the violated check is run.
+    """Minimise a counterexample, given as a `Failure`, a failing `Run` or a failure file.
+
+    Shrinking removes delays, losses and faults, and simplifies the scenario, as long as the same
+    check still fails. No other check is run. To keep the result, call
+    `shrink(run).failure.save("bug.json")`.
 
     Shrinking stops early on Ctrl-C, or at `runs_max` runs, `events_max` simulated events,
     `seconds_max` CPU seconds or the `time.monotonic` value `deadline_s`. It then returns the
