@@ -66,11 +66,9 @@ nav:
       - Paxos extension points: reference/roles.md
       - SimPy environments: reference/simpy.md
       - Fuzzing reference: reference/fuzzing.md
-      - Model checking reference: reference/explore.md
       - Hypothesis reference: reference/hypothesis.md
       - Explanations: reference/explanations.md
       - Replay and shrinking reference: reference/failures.md
-      - Traces and diagrams: reference/traces.md
       - Trace events: reference/trace-events.md
       - Client histories: reference/histories.md
       - Sweep reference: reference/sweeps.md
@@ -82,6 +80,5 @@ nav:
       - Formats and compatibility: formats.md
       - Upgrade from version 0.1.0: version-0.1.md
       - Architecture: architecture.md
-      - Search and replay heuristics: heuristics.md
       - Changelog: CHANGELOG.md
       - Contributing: CONTRIBUTING.md

@@ -1,4 +1,8 @@
-"""A cluster under its checks. Every kind of run is a `Simulation`."""
+"""A cluster under its checks. Every kind of run is a `Simulation`.
+
+A run stops at its first violation, but `linearizability` and `eventually` are evaluated only at the
+end, and `liveness` only at intervals.
+"""
 
 from collections.abc import Collection, Iterable
 from contextlib import AbstractContextManager, nullcontext, suppress

@@ -1,4 +1,15 @@
-"""Saves a run that violates a check as a failure file, without shrinking it."""
+"""Saves a run that violates a check as a failure file, without shrinking it.
+
+A failure file names one check, and its replay stops when that check is violated. If a run violates
+several checks, the file names the first that does not cut the replay short.
+
+With `simulate(stop_at=…)`, a run can continue past all its violations. Its replay still stops at a
+violation, so the two digests differ.
+
+Directories are created and the file is overwritten as needed. If the run violates no check,
+`Run.save` raises an InputError, whereas `run --save` prints a command to reproduce the run and
+keeps its usual exit code.
+"""
 
 from pathlib import Path
 

@@ -1,4 +1,9 @@
-"""Decides which events a diagram in text shows, and which it folds."""
+"""Decides which events a diagram in text shows, and which it folds.
+
+`show --all` draws a failure file or trace. A `>` marks events that prove the violation, or an
+earlier violation of another check. Marked events and faults are always shown, plus up to 250 other
+events for a failure file or 60 for a trace.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence

@@ -1,4 +1,8 @@
-"""`scenarios`: legal scenarios that Hypothesis draws, around the keys that the user has fixed."""
+"""`scenarios`: legal scenarios that Hypothesis draws, around the keys that the user has fixed.
+
+About half the scenarios are small clusters with competing clients or leaders, unless you set a
+`liveness_deadline` or fault times.
+"""
 
 import sys
 from functools import cache

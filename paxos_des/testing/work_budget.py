@@ -3,6 +3,10 @@
 A livelock stays busy until its deadline, so a single run can take seconds, and every stage repeats
 that run. The budget starts with the search for the first failing example. A stage that does not
 fit into the remainder is skipped, and the error says so.
+
+If a test fails on liveness or on your own assertion, finding, shrinking and explaining the failure
+are limited to about 40 CPU seconds in total. A run too long for that is reported without its steps,
+and can be identified by a seed instead of a schedule. A very long run is not saved.
 """
 
 from math import inf

@@ -1,6 +1,22 @@
 """The clusters of Paxos that get a script of rounds, around the keys that a user has fixed.
 
 Times are in typical delays of a message, unless their name ends with `_us`.
+
+Scripts also vary the timeouts, so that some expire within a round and others outlast it. Some
+scripts drop all messages of one type, which may be a type your variant adds. Others inject late
+duplicates, clock drift at the `max_clock_drift` limit, or wall clocks that jump backwards during a
+crash. Nodes that are not needed for progress may stay down at the end.
+
+If a script's timing is partially synchronous, it gets a liveness deadline: every request must
+complete, and every leader catch up, within 10 s of the last fault. The user's keys restrict this:
+
+- A key that could make correct Paxos miss the deadline, such as `drop`, removes the deadline.
+- With `heartbeat_timeout`, `retransmit_timeout`, `request_timeout` or `transport`, rounds wait for
+  the election timeout instead of firing timers early.
+- With `requests`, or a request timing key such as `arrivals`, rounds add only faults.
+
+The nodes of the 2009 Paxos program have no disks, so the search neither restarts them nor generates
+rounds of faults for them.
 """
 
 from functools import partial

@@ -3,6 +3,9 @@
 All times are multiples of the typical delay of a message. Timeouts are short, so that a run of a
 few thousand events has many ballots. `fuzz` also draws from `rounds_space`. So a scenario that is
 written out here needs a kind of bug that rounds rarely find, and says which.
+
+Besides general scenarios, there are short ones designed to cause competing ballots, a restart after
+a snapshot, or a failover.
 """
 
 from typing import Any

@@ -2,6 +2,20 @@
 
 `Events.tla` has a record for each event that is a step of the specification. Other events, such as
 refusals, change nothing there. The other files are the same for all traces.
+
+The trace goes to `Events.tla` and the specification to `MultiPaxos.tla`; `Trace.tla` and
+`Trace.cfg` compare the two. Each event is matched with one action:
+
+- Sending a Prepare is `Phase1a`.
+- A durable promise is `Phase1b`, and a durable vote is `Phase2b`. The acceptor must not have
+  promised a higher ballot.
+- Sending a Promise is `SendPromise`. The promise must be durable and report the latest votes.
+- Sending an Accept is `Phase2a`. A quorum must have promised this ballot, and the value must match
+  the highest vote reported in those promises.
+- Sending an Accepted is `SendVote`. The vote must be durable.
+- `learn` is `Learn` or `LearnFromPeer`. A quorum must have voted for the value in one ballot, or
+  another leader must have learned it.
+- `recover` is `Recover`. The acceptor must still have its promises and votes.
 """
 
 import json

@@ -3,6 +3,9 @@
 The page is one file, which asks nobody for anything. Its data are columns in JSON, compressed
 together with its script and style. All texts are in tables, as lists of strings and numbers. So
 nothing that a protocol names can be taken for markup.
+
+Node attributes appear above the diagram, unless they are empty, constant or named with a leading
+underscore. Long lists show at most their last 16 items. `↺` marks a message from a node to itself.
 """
 
 import gc

@@ -1,4 +1,14 @@
-"""`explore`, and its result."""
+"""`explore`, and its result.
+
+A state consists of the nodes' attributes, the in-flight messages and the dicts passed to
+invariants. Order matters in dicts, but not in sets. A lost message is modelled as still in flight,
+and delays and bandwidth have no effect. Messages are duplicated on the links where the scenario
+enables duplication, or on all links if it enables none.
+
+If the protocol has requests or calls `learned`, some schedule must complete a request or learn a
+value, or the verdict is `unknown`. The exception is a scenario with a permanent cut, where no
+progress is acceptable if you have an invariant and it holds.
+"""
 
 import gc
 import os

@@ -12,6 +12,10 @@ them. So another run counts only if
 - a fault `leave` comes earlier only after an answer: a protocol may need all nodes to get started;
 - it keeps requests and faults that a function of `Node.eventually` may rely on;
 - the correct protocol passes it, if the protocol is a variant of one.
+
+An invariant can also express a deadline. The fairness constraints therefore apply if it fails at
+the end of the run, or if it reads `now` or `wall_clock` directly and fails after the random faults
+have ended.
 """
 
 from collections.abc import Callable, Iterable, Iterator

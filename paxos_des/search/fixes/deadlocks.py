@@ -6,6 +6,18 @@ for a setting of its scenario.
 
 A variant of Paxos has to go on where Paxos does, and so has a protocol with a `liveness_deadline`.
 Other protocols may be meant to wait. They must only not wait clearly more often than with the bug.
+
+To check that a fix does not deadlock, `replay` looks for requests that never get a response. It
+fuzzes briefly, and also tries *short runs*: the original scenario with few requests and, unless
+`drop` is 0, heavy loss. For a Paxos variant, it adds generated fault scripts.
+
+If a run ends with a request still waiting, `replay` reruns that seed with four times the horizon
+(the simulated-time limit), and so on up to about 100,000 events or one simulated hour.
+
+A seed is not stuck if the nemesis is unbounded. For a protocol that may be meant to wait, the fix
+is blamed if requests wait more often than in the failure file's baseline (Fisher's exact test, p <=
+0.05), and the seed stays stuck after all faults end. For any protocol, if the buggy code also left
+requests waiting, they must now wait far more often (p <= 0.001).
 """
 
 import time

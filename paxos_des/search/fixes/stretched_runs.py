@@ -2,6 +2,10 @@
 
 Shrinking makes each delay and each fault as short as the bug allows. Code that waits a little
 longer then passes that schedule and all similar ones, although it still has the bug.
+
+When `replay` lengthens delays and faults, it stays within the scenario's ranges. However, Paxos
+must be safe under any timing, so its message delays can exceed their range unless the scenario has
+leases.
 """
 
 from collections.abc import Iterator

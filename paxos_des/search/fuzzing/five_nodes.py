@@ -4,6 +4,8 @@ Some bugs need five nodes (with three, a fast quorum is all of them), and some n
 (two halves need not intersect). But the code may be written for three, so these runs never affect
 the verdict, and take no seed from the search. A search of the preset with `nodes` set to the same
 size reproduces them.
+
+Each size takes a ninth of the events. `fuzz --json` reports these runs under `advisory`.
 """
 
 from contextlib import suppress

@@ -8,6 +8,15 @@ time, after which its runs are abandoned.
 
 Results are processed in the order of the seeds. So bugs, counts and behaviours do not depend on the
 number of processes, or on how often the run was interrupted and continued.
+
+For Paxos with an explicit scenario, violations of one check count as one bug only if they shrink to
+the same kinds of event. Shrinking is slow, so once several in a row turn out to be known bugs, most
+later ones are just counted on the `not shrunk` line. A rarer bug can hide among them, so search
+again after each fix.
+
+An abandoned search run is not counted, and an abandoned reproducibility test is skipped. If a
+replay is abandoned, the `not replayed` line gives its seed. If a summary or HTML report is
+abandoned, the counterexample is still saved, and `show` can produce both.
 """
 
 import sys

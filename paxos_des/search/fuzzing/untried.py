@@ -1,6 +1,19 @@
 """What a search has not tried, so that its "ok" is not taken for more than it says.
 
 The runs say which situations they have had. The scenario only decides what the advice is.
+
+These situations are counted, and `fuzz --json` lists their counts under `situations`:
+
+- Restarts and pauses of a server.
+- Partitions: a link between two servers is cut or held.
+- Lasting faults under a deadline: a server is down or cut off at the end, and liveness was checked.
+- Changes of leader: a node leads for the first time, after the start. This is listed only if the
+  nodes report their leader.
+- Stable and per-slot phase 1: a Paxos leader completes that kind of phase 1.
+
+With generated scenarios, every key that the user set is listed too, because any of them could have
+prevented the missing situations. After a violation, only `--json` says what was varied or not
+tried.
 """
 
 from collections.abc import Collection, Iterator, Mapping

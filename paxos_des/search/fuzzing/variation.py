@@ -7,6 +7,10 @@ few requests: such runs are fast, and their failures are small.
 A variant keeps the assumptions of the scenario. It has no other kind of fault, no more clients or
 requests in flight, and no delay outside the scenario's range. Clients ask other nodes, or retry
 sooner, only if they can time out anyway. Faults last longer only if they can overlap anyway.
+
+With a `liveness_deadline`, rates and delays are left unchanged, because the deadline was chosen for
+them. Custom protocols then also get faults lasting up to half the deadline, unless the user sets
+`nemesis`.
 """
 
 from contextlib import suppress

@@ -2,6 +2,8 @@
 
 Such a message matters only if the node crashes before its write is durable: right after it has
 sent, or after it has acted on an answer. The latter needs a disk that is slower than a round trip.
+
+A write may therefore take up to 30 times the median message delay.
 """
 
 from collections.abc import Container, Iterable

@@ -3,6 +3,13 @@
 These schedules have the lasting faults and the deadline of the preset `lasting`. The user has not
 asked for that deadline, and a protocol may be meant to wait for all its nodes. So a schedule that
 misses it is no violation: it is *late* if it meets a longer deadline, and else *stuck*.
+
+These liveness runs get a fifth of the simulated events. They start by crashing each node that the
+protocol can spare, one per run, with no other faults. They are skipped if the user's settings are
+incompatible with a deadline.
+
+If a liveness run violates safety, its counterexample is saved without the deadline, which plays no
+part in the bug.
 """
 
 from contextlib import suppress

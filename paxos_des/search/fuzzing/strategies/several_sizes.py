@@ -1,4 +1,8 @@
-"""The default search of a protocol whose classes declare several `cluster_sizes`."""
+"""The default search of a protocol whose classes declare several `cluster_sizes`.
+
+Half the seeds use the size nearest to three. The rest use up to five other sizes, the smallest
+ones. A group whose class declares no sizes has three nodes.
+"""
 
 from collections.abc import Callable, Sequence
 
