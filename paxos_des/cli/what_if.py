@@ -25,6 +25,7 @@ from paxos_des.search.failures.failure import (
     DEFAULT_SEARCH,
     PROGRESS,
     SCHEDULES_BEFORE,
+    is_saved_run,
 )
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.failures.shell_commands import as_found
@@ -104,7 +105,7 @@ class WhatIf:
             failure = failure.exactly()
         if not (self.without or self.settings):
             return failure, notes, range(1, size + 1)
-        if failure.is_edited is None and failure.replay().digest == failure.digest:
+        if failure.is_edited is None and is_saved_run(failure.replay(), failure):
             failure = replace(failure, is_edited=False)
         changed, kept = self._changed(failure)
         if removed := sorted({*range(1, size + 1)}.difference(kept)):

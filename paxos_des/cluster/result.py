@@ -26,6 +26,7 @@ from paxos_des.scenario.user_code import hashes_of_classes
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, PrimaryEvent
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, Trace, TraceHeader
+from paxos_des.sim.trace_errors import with_package_calls
 from paxos_des.support.first_release import entry_reader
 from paxos_des.support.version import __version__, python_version
 
@@ -67,10 +68,16 @@ class RunTrace:
         return len(self._lines)
 
     def __getitem__(self, number: int) -> dict[str, Any]:
-        return entry_reader(_entry_of)(self._lines[number])
+        return self._reader()(self._lines[number])
 
     def __iter__(self) -> Iterator[dict[str, Any]]:
-        return map(entry_reader(_entry_of), self._trace.lines())
+        return map(self._reader(), self._trace.lines())
+
+    def _reader(self) -> Callable[[bytes], dict[str, Any]]:
+        self._trace.flush()
+        if tracebacks := self._trace.tracebacks:
+            return entry_reader(lambda line: with_package_calls(_entry_of(line), tracebacks))
+        return entry_reader(_entry_of)
 
     def _for_reports(self) -> Iterator[dict[str, Any]]:
         """Yield the entries, with the packets and files of a `Program` as people read them."""

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
-from paxos_des.search.failures.failure import Failure, is_same_bug
+from paxos_des.search.failures.failure import Failure, is_same_bug, is_saved_run
 from paxos_des.search.fixes.verdict import Replayed
 
 
@@ -23,7 +23,7 @@ def doubt_about_edits(failure: Failure) -> str | None:
 def replay_stall(failure: Failure, replay: Callable[[Failure], Replayed]) -> Replayed:
     """Judge a missed deadline by the run that was found: the small one may fail without the bug."""
     found = failure.original
-    if found is None or found.replay().digest == found.digest:
+    if found is None or is_saved_run(found.replay(), found):
         return replay(failure)
     replayed = replay(replace(found, scenario=found.scenario.replace(default_seed=0)))
     if replayed.verdict == "violated" and is_same_bug(failure.replay().first_violation, failure):

@@ -25,10 +25,12 @@ from paxos_des.sim.events import (
     DeliverEvent,
     DurableEvent,
     EmitEvent,
+    ErrorEvent,
     SendEvent,
     TraceEvent,
     event_types,
 )
+from paxos_des.sim.trace_errors import FullTraceback, without_package_calls
 
 TRACE_FORMAT = "paxos-des-trace"
 TRACE_VERSION = 2
@@ -57,7 +59,8 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     that define the protocol, if it is a user's. `own_model` is the verdict on linearizability if a
     function of the protocol judged it, and `eventually` has the verdicts of `Node.eventually`, and
     of checks that were not evaluated.
-    `made_with` has the versions of Python and of this package.
+    `made_with` has the versions of Python and of this package. For `tracebacks`, which are keyed by
+    the index of their event, see `trace_errors`.
     """
 
     format: str
@@ -71,6 +74,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     own_model: str | None = None
     eventually: dict[str, str] = {}
     made_with: dict[str, str] = {}
+    tracebacks: dict[int, FullTraceback] = {}
 
 
 class Trace:
@@ -95,6 +99,10 @@ class Trace:
         # Called with the number of events and of bytes; may raise an error if the run is too long.
         self.check_length: Callable[[int, int], object] = lambda _, __: None
         self.conversion: Conversion = "none"
+        self.tracebacks: dict[int, FullTraceback] = {}  # for the header
+        self._errors: list[ErrorEvent] = []  # in the block; most blocks need no search for them
+        if self.is_recording:
+            self.observers[ErrorEvent].append(self._errors.append)
         self._bytes = 0
         self._encoder = msgspec.json.Encoder()
         self._hash = sha256()
@@ -166,6 +174,7 @@ class Trace:
         self.flush()
         if self.conversion == "all" and header.version < VERSION_WITH_CLASSES:
             header = msgspec.structs.replace(header, version=VERSION_WITH_CLASSES)
+        header = msgspec.structs.replace(header, tracebacks=self.tracebacks)
         with path.open("wb") as file:
             file.write(self._encoder.encode(header) + b"\n")
             file.writelines(self._lines)
@@ -176,6 +185,11 @@ class Trace:
             return
         for observer in self.block_observers:
             observer(self.block)
+        if self._errors:
+            self._errors.clear()
+            for position, event in enumerate(self.block):
+                if type(event) is ErrorEvent:
+                    self.block[position] = without_package_calls(event, self.tracebacks)
         if self.conversion == "needed":
             self.block[:] = map(_needed_to_json, self.block)
         elif self.conversion != "none":

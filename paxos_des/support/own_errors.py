@@ -70,7 +70,7 @@ def own_error(error: BaseException) -> SimulatorError | None:
             own = SimulatorError(
                 f"internal error of paxos_des, not a bug of the protocol: {text} ({where})"
             )
-            own.__cause__ = one
+            own.call, own.__cause__ = where, one
             return own
         errors += (other for other in _causes(one) if all(other is not it for it in errors))
     return None

@@ -1,6 +1,6 @@
 """Bugs of learners and replicas."""
 
-from collections.abc import Iterable  # noqa: I001 - digests of exceptions cover line numbers
+from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -14,7 +14,11 @@ from paxos_des.paxos.learner import Learned, Learner
 from paxos_des.paxos.messages import Accept, Accepted, CatchUp, LeaderMessage
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.mutants.mutant import (
-    FAILOVER, LOSSY_DUEL, THREE_LEADERS, executor_of, register_mutant,
+    FAILOVER,
+    LOSSY_DUEL,
+    THREE_LEADERS,
+    executor_of,
+    register_mutant,
 )  # fmt: skip
 from paxos_des.paxos.replica import Executor
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot, Value
