@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import time
 from itertools import count
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -15,6 +16,8 @@ from paxos_des import Node
 from paxos_des.paxos import Leader
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.tokens import failure_of
+from paxos_des.search.fuzzing.fuzz import _Fuzzer
+from paxos_des.search.fuzzing.worker import Worker
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 
 BROKEN = ("fuzz", "duel", "--protocol", "accept-below-promise", "--strategy", "random-delays")
@@ -262,3 +265,28 @@ def test_the_first_lines_say_what_was_not_judged(words, answer):
 
     assert answer in " ".join(printed.splitlines()[:5])
     assert "nodes_needed" not in printed
+
+
+def test_the_rate_leaves_out_the_reproducibility_test(monkeypatch: pytest.MonkeyPatch) -> None:
+    spent_s = [0.0]
+    process = _Fuzzer._process_all
+
+    def take_two_seconds(fuzzer: _Fuzzer, chunks: Any) -> None:
+        spent_s.append(2)
+        process(fuzzer, chunks)
+
+    monkeypatch.setattr(time, "perf_counter", lambda: sum(spent_s))
+    monkeypatch.setattr(_Fuzzer, "_process_all", take_two_seconds)
+    monkeypatch.setattr(Worker, "why_not_reproducible", lambda *_: spent_s.append(100))
+
+    _, printed, _ = in_process(*RIGHT, "--seeds", "0:20", "--jobs", "1")
+
+    assert ", 10 schedules/s while searching" in printed
+
+
+def test_no_rate_is_printed_if_time_was_spent_on_a_failure() -> None:
+    code, printed, _ = in_process(*BROKEN, "--check", "promises", "-x", "--jobs", "1")
+
+    assert code == 1
+    assert "\ntook " in printed
+    assert "schedules/s" not in printed

@@ -391,8 +391,12 @@ class _Fuzzer:
             least_s = min(now_s - began_s, self.max_seconds)
             self.deadline_s = max(self.deadline_s, now_s + least_s)
             self.worker.ends_at = time.time() + self.deadline_s - now_s
-        with self._in_time(), closing(self._new_chunks(seeds)) as chunks:
-            self._process_all(chunks)
+        trying_from_s = time.perf_counter()
+        try:
+            with self._in_time(), closing(self._new_chunks(seeds)) as chunks:
+                self._process_all(chunks)
+        finally:
+            self.report.trying_seconds = time.perf_counter() - trying_from_s
 
     @contextmanager
     def _in_time(self) -> Iterator[None]:
