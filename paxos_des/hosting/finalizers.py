@@ -4,6 +4,10 @@ A finalizer is a `__del__`, the callback of a weak reference, or the rest of a g
 lists new objects in the order of their creation. So those between the two marks of an event are the
 node's. The ones with a finalizer are *kept* whenever other code could free them, and are released
 only where nothing has an effect.
+
+The simulator treats every object created during a node's event as belonging to that node. If a real
+(unsimulated) thread creates an object at that moment, the object's finalizer therefore has no
+effect.
 """
 
 # ruff: noqa: ANN401 - objects of any library

@@ -1,4 +1,9 @@
-"""The steady clock and the wall clock of one life of a node."""
+"""The steady clock and the wall clock of one life of a node.
+
+While a node handles one event, each clock read advances its clock by at most 1 µs. After 500 reads,
+each read by code in `packages` adds 1 ms, so that busy-wait loops terminate. Syncing files adds the
+minimum `fsync` time, once per event.
+"""
 
 import time
 from collections.abc import Iterator

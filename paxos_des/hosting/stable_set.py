@@ -1,4 +1,8 @@
-"""A set that iterates in the order of insertion, whatever the hash seed and the addresses are."""
+"""A set that iterates in the order of insertion, whatever the hash seed and the addresses are.
+
+Code listed in `packages` creates its sets from an order-preserving `set` subclass. The subclass is
+visible in pickles, and makes `type(x) is set` false in shared code.
+"""
 
 # ruff: noqa: ANN401 - any elements
 

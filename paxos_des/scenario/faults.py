@@ -67,11 +67,9 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     `power-loss` last 1 ms, and other faults last until another fault ends them.
     """
     when: When = "now"
-    """When to crash: `now`, or during the next disk write (`before-durable` or `after-durable`).
-    `duration` is still measured from `at`. `after-send` requires a nonzero `fsync`, and crashes the
-    node for 1 ms when it sends a message just before a write or just after one becomes durable, or
-    failing that, at the end of `duration`. Faults waiting for the same write cause a single crash,
-    which lasts until the latest of them ends.
+    """When to crash: `now`, or during the node's next disk write, either `before-durable` or
+    `after-durable`. `after-send` crashes it for 1 ms when it sends a message around the time of a
+    write, and requires a nonzero `fsync`. `duration` is always measured from `at`.
     """
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""

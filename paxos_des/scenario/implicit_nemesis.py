@@ -1,4 +1,8 @@
-"""Keeps a nemesis that the user did not ask for from reviving the nodes that the user stopped."""
+"""Keeps a nemesis that the user did not ask for from reviving the nodes that the user stopped.
+
+A nemesis that `fuzz` or `scenarios()` adds does not crash the target of a pause or write-triggered
+fault, because the restart would cancel that fault.
+"""
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario

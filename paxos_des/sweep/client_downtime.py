@@ -3,6 +3,13 @@
 No requests arrive at a client that is crashed or paused. While other clients are up, their requests
 stand for the missing ones. While no client is up, the cluster is *unobserved*: the availability is
 then a lower bound, which takes all requests of that time for late.
+
+In an unobserved cluster, throughput and the longest stall are lower bounds too, and advice omits
+availability figures. CSV and JSON list such metrics in `lower_bounds`.
+
+Extrapolating from other clients only ever lowers the availability. Throughput and latency are not
+extrapolated. Once the running clients have finished, time spent waiting for a stopped client does
+not reduce throughput.
 """
 
 from bisect import bisect_right

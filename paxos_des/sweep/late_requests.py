@@ -7,6 +7,14 @@ the other runs of a point.
 
 If a short timeout helps, the clients need not be the cause: a repeated request may only make a
 server resend before its own timer does. So a sentence about clients names a remedy, and no cause.
+
+A timer helps if shortening it halves the number of late requests. The client timeout is tried
+first. If that is not enough, or most late requests completed before their client timed out, the
+cluster's timers are tried one at a time. Numeric `params` are divided by ten. Advice that causes
+needless leader changes is dropped, and a parameter is then halved instead.
+
+Advice is tested first on the runs that complete requests, then on those that never lose their
+quorum.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -1,4 +1,8 @@
-"""Measures elections, and the time without a leader."""
+"""Measures elections, and the time without a leader.
+
+An initial election counts as a leader change and as time without a primary, unless it falls in the
+warm-up. The mean number of leader changes is printed only if some run had a later election.
+"""
 
 from collections.abc import Callable
 from typing import Any

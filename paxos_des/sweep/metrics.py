@@ -30,12 +30,12 @@ COLUMNS = {
     "availability may be higher by this much",
     "clients_down_us": "time in the `throughput` window during which an unfinished client was "
     "crashed or paused",
-    "no_client_us": "time in that window with no client up",
-    "stopped_clients": "names of the clients that were down in that window",
+    "no_client_us": "measured time with no client up",
+    "stopped_clients": "names of the clients that were down during the measurement",
     "late_by_timeout": "availability that the same seed gains with a `request_timeout` of a "
     "twentieth of the deadline; 0 if it gains none",
     "unanswered": "number of measured requests with no response; they come last in each array",
-    "deadline_us": "the deadline",
+    "deadline_us": "the response time above which a request is late",
     "latency_us": "time from each request's arrival to its response; a lower bound if there was "
     "none",
     "client_wait_us": "time from each request's arrival until it was first sent, excluding the "
@@ -62,10 +62,10 @@ COLUMNS = {
     "false_elections": "number of leader changes while another primary was running",
     "primary_failed": "1 if a primary, or every node that can lead, ever failed, crashed or "
     "paused; 0 if only other potential leaders did",
-    "leaderless_us": "length of each time without a running primary, between the warm-up and the "
-    "end; a primary that is cut off counts as running",
-    "quorum_up": "fraction of time after the warm-up with enough voters up: the quorums that the "
-    "primary needs, or any set of nodes that completed a write. A custom protocol needs a "
+    "leaderless_us": "array with the length of each period without a running primary after the "
+    "warm-up; a primary that is cut off counts as running",
+    "quorum_up": "fraction of time after the warm-up with enough nodes up to form a quorum; any "
+    "set of nodes that completed a write counts as one. A custom protocol needs a "
     "majority, or its `nodes_needed`",
     "messages": "number of messages between servers in the whole run; for Paxos, only Prepare, "
     "Promise, Accept, Accepted and Nack",
@@ -80,7 +80,7 @@ COLUMNS = {
     REVIVED: "number of failed nodes that a `heal`, the nemesis or `extend` brought back early",
     DECIDED: "for a custom protocol without clients: 1 if a node called `learned` at any time in "
     "the run, otherwise 0",
-    FIRST_DECISION: "time from the start of the run to that first call; missing if there was none",
+    FIRST_DECISION: "time from the start of the run to the first call of `learned`, if any",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.
 Elections, leaders and quorums are measured from the warm-up to the end."""

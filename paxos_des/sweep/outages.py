@@ -3,6 +3,10 @@
 That is the longest time from one answer to the next, at any client. Only the part counts in which
 some client runs and has a request without an answer: idle clients miss nothing. The first such time
 begins at the end of the warm-up, and the last one ends with the run.
+
+While a lost request awaits its retry, even one from the warm-up, the gaps between other requests
+count as stalls. In a CSV summary, `no_answer_max_us` is the maximum over runs, and `no_answer_us`
+the mean.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,9 @@
-"""Gives every protocol in a sweep the same client, cluster size and failures."""
+"""Gives every protocol in a sweep the same client, cluster size and failures.
+
+Varying `acceptors` resizes a custom protocol, but `--set acceptors` does so only together with
+`failed_acceptors`. A parameter such as `params.election_timeout` applies to the protocols that
+declare it. A `client_routing` that the user chose is kept.
+"""
 
 from collections.abc import Iterable, Mapping
 from typing import Any

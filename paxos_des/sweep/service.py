@@ -10,6 +10,10 @@ out at the end.
 
 A request waits only while its client is up. If the client stops during the wait, the request counts
 only if it is late even so. See `client_downtime` for the requests that such a client does not make.
+
+Reconfigurations are not measured. Latency excludes the client's own disk write, although those
+writes do reduce closed-loop throughput. Throughput includes late responses. Availability is
+averaged over runs and includes lease reads, so some requests can succeed without a quorum.
 """
 
 from collections import Counter

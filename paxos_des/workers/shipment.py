@@ -3,6 +3,9 @@
 The user's code travels by value, as it is in memory. Python, this package and installed packages
 do not travel: the worker compares their fingerprints with its own, and refuses if they differ.
 It also repeats the start of a run, which shows most other differences, such as a patched library.
+
+Attributes that the user's script has set travel with the code. A `Program`'s `packages` do not.
+The repeated run has seed 0 and at most 20 requests, and both sides compare its digest.
 """
 
 import linecache

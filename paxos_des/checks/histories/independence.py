@@ -4,6 +4,10 @@ Calls of a model cannot prove that: its keys may interact in just one state that
 the source has to show that the state is a dict of which an operation reads and changes only the
 entry `operation[1]`, and that all other entries are passed on. Any use of the state that is not
 listed here ends the proof. Such a model cannot tell a first state of None from an empty dict.
+
+For key independence to be detected, the model must be a plain function without `try`, `with`,
+imports or nested functions. The model may copy the state, as in `dict(state or {})`, but must not
+pass it to your other functions.
 """
 
 import ast

@@ -4,6 +4,17 @@ A model has one of two forms. `model(state, operation)` returns the next state a
 result. `model(state, operation, result)` yields each state that may follow if the operation had
 this result, and so nothing if the result is wrong. It has to yield: a list of states could not be
 told from a state that is a list.
+
+For an `UNKNOWN` result, you can omit a state if another that you yield is at least as permissive.
+For example, a unique-ID model can just `yield state`: not recording the unseen ID rules out no
+later result.
+
+If a model forgets to test for `UNKNOWN`, most uses of that value raise an error. But `result is
+None` is silently false, which could reject a valid history, so the checker also tries `None`,
+`True`, `False` and the model's enum members as the result.
+
+If the third parameter has a default and the function does not yield, it is called as an ordinary
+two-parameter model.
 """
 
 # ruff: noqa: ANN401 - states and results of any model

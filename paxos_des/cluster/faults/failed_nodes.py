@@ -1,4 +1,8 @@
-"""The nodes that `failed_nodes` and the like fail in one run."""
+"""The nodes that `failed_nodes` and the like fail in one run.
+
+With `failed_order = "random"` and a fixed seed, raising the number of failures keeps the same
+failed nodes and adds more.
+"""
 
 from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.names import NodeId

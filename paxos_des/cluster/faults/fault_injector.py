@@ -3,6 +3,10 @@
 Each fault that lasts is a *hold* on a node or a link: a node that two faults have crashed is
 restarted when both are over. A fault that undoes others by name (`restart`, `heal` …) ends all
 holds at once.
+
+A crash with `when = "after-send"` happens when the node sends a message just before a write or just
+after one becomes durable, or failing that, at the end of `duration`. Faults waiting for the same
+write cause a single crash, which lasts until the latest of them ends.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -4,6 +4,12 @@ timer, or that let a client ask for something.
 A step is in the middle of a handler. Faults of links, clocks and the like begin there. Any other
 fault may run code of a node, so it follows in the same microsecond. If it stops the node of the
 step, that node's messages are lost or held from the step on.
+
+If a step has no `sends`, the handler still runs. `on` then affects everything it sends, while
+`after` affects only messages waiting for a disk write.
+
+A cut or crash `after` a step drops only the handler's subsequent messages. `leave` cuts links only
+after the handler returns.
 """
 
 from collections import Counter, defaultdict

@@ -1,4 +1,10 @@
-"""Keeps the doubts about settings until a run refutes them, and warns of the others."""
+"""Keeps the doubts about settings until a run refutes them, and warns of the others.
+
+An ineffective setting causes no warning if it comes from a built-in scenario, if it is a timeout or
+limit that is never reached, or if the run has an explicit schedule. Some warnings may be missing
+after a violation or in a resumed sweep. A few ineffective keys, such as `arrival_rate` without
+Poisson arrivals, are rejected instead.
+"""
 
 import warnings
 from collections import Counter

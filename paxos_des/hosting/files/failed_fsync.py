@@ -1,4 +1,8 @@
-"""How a library may end after an fsync has failed. That is correct behaviour, and no violation."""
+"""How a library may end after an fsync has failed. That is correct behaviour, and no violation.
+
+Under the default schedule (no random choices), `fsync-fails` raises no error; instead, the node
+crashes at its next file modification.
+"""
 
 import errno
 from typing import NoReturn

@@ -2,6 +2,17 @@
 
 asyncio reports the exception of a task when the task is dropped, unless somebody has asked for it.
 Threads that wait for each other's plain locks go on if any other thread releases one.
+
+As in asyncio, a failed task is reported only if the library never retrieves its exception. This is
+decided when the task is garbage-collected or just after the run ends; a node that crashes first
+reports nothing. If the library would retrieve the exception only on a later request, add its class
+to `tolerated` to avoid a false alarm.
+
+An unretrieved exception does not violate `no-exceptions` if:
+
+- the library cancels the failed task, unless the exception is an `AssertionError`;
+- `gather` or `wait` is still waiting for other tasks;
+- it is stored in a thread pool's future.
 """
 
 import weakref

@@ -1,4 +1,27 @@
-"""`exactly-once` for variants of Paxos, which may answer before any replica has applied a slot."""
+"""`exactly-once` for variants of Paxos, which may answer before any replica has applied a slot.
+
+A Paxos variant may respond before any replica has applied the command, so `exactly-once` compares
+each response with the *chosen log* at the moment the client receives it. A value enters that log
+once a quorum has voted for it or a leader has learned it.
+
+- A state-changing command must be chosen before it is acknowledged, even if the response names no
+  slot or the write is immediately overwritten.
+- Its result must match executing the chosen log, treating undecided slots as no-ops. Replicas must
+  later compute the same result.
+- An acknowledged write must not be overwritten by one that completed before it began. This can
+  happen if the newer write fills a log gap, even with a stable phase 1, because a former primary
+  may still win a vote there.
+- A read that names a slot must match the chosen log at some point during the request.
+- Reads, failed `cas` operations and writes of the current value need not be chosen;
+  `linearizability` covers them.
+
+With a custom state machine, a response's result is compared only with what the replicas computed.
+
+`exactly-once` is `not checked` if it cannot evaluate a response. This happens in two cases:
+
+- The command seems to lack a quorum of votes, but your custom message types might carry votes.
+- The response names no slot and has a custom operation or result, such as "busy".
+"""
 
 from typing import NamedTuple
 

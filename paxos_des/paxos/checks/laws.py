@@ -2,6 +2,10 @@
 
 They follow the invariants of Leslie Lamport's TLA+ specifications `Voting` and `Paxos`, and read
 only messages. A vote counts once an `Accepted` or a `Promise` has told of it.
+
+When an acceptor sends a custom message, the records in its `votes` are treated as announced. A
+leader could also send a custom message to tell acceptors which votes it already knows. If a promise
+then omits a vote, `true-promises` is not checked, but `safe-proposals` still checks the proposals.
 """
 
 from collections.abc import Collection

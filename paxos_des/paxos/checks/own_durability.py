@@ -1,4 +1,10 @@
-"""The rule `durability` for a user's acceptors, as far as `acceptor_disk` knows their state."""
+"""The rule `durability` for a user's acceptors, as far as `acceptor_disk` knows their state.
+
+Votes and announced promises must survive a restart, except below a truncation point on the disk.
+The rule is not checked if a promise or vote has no record, but the acceptor's other data could
+contain it. A message log could contain either, and a single number, such as a counter, could be a
+promised round.
+"""
 
 from typing import Any
 

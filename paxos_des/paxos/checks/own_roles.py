@@ -2,6 +2,13 @@
 
 A stored promise binds nobody until a message has told of it. What an acceptor has lost in a crash
 is known as far as the records of `Acceptor` hold its state: see `acceptor_disk`.
+
+An acceptor must have no vote between its highest reported vote and the promised ballot. Such a vote
+violates `reported-votes` if observed before the promise, and `promises` if observed afterwards.
+Neither a record in `votes` nor the record of an announced promise may be replaced by a lower one.
+
+For `learned-chosen`, a vote is considered stored if, since the `Accept` was sent, the acceptor has
+written a record or other data that could contain the vote.
 """
 
 from collections import defaultdict

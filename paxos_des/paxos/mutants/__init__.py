@@ -2,6 +2,11 @@
 
 Importing this package registers every mutant as a protocol with its name. To add one, decorate its
 class with `register_mutant` in a module in here.
+
+To add a bug to the package, put it in `paxos_des/paxos/mutants/`. It must fail within 100 seeds,
+unless `tests/paxos/mutants/test_mutants.py` lists it in `FAILS_WITHIN_SEEDS` or `TOO_RARE`. In
+`tests/laws/test_built_in_bugs.py`, declare the event that triggers the bug. Until that event, the
+mutant's trace must match the correct protocol's.
 """
 
 from importlib import import_module

@@ -1,4 +1,8 @@
-"""Finds requests that are learned or executed twice, and tests whether they explain a violation."""
+"""Finds requests that are learned or executed twice, and tests whether they explain a violation.
+
+If a retried request takes effect twice and may have caused the violation, the summary says so, and
+mentions `client_retries`, which can disable retries.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

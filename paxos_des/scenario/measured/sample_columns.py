@@ -1,7 +1,14 @@
 """The rule for the columns of measured times: what their headings and their numbers say.
 
 A heading such as `n` or `count` is found in histograms, and in logs of single times. So the rule
-also asks whether the numbers can be weights. The reference prints the rule and its headings.
+also asks whether the numbers can be weights. The reference lists the headings.
+
+- If a timestamp or sequence number column (kind *log*) varies, only a percentile column can supply
+  weights.
+- *Share* values must sum to 1 or 100, or increase like percentiles.
+- Counts are ignored if they are row numbers, or if the latencies are unsorted and contain
+  duplicates. A column that repeats a few large values is also ignored, unless it is named `count`
+  and the latencies are sorted.
 """
 
 import re

@@ -3,6 +3,8 @@
 The failing run itself may show that. If not, the search is that of `fuzz` with the checks of
 `safety`, up to its first violation. So the same command with `--check safety` finds that violation
 again, and shrinks and explains it.
+
+To leave this search enough time, shrinking the first failure takes at most half the remaining time.
 """
 
 import time

@@ -1,4 +1,9 @@
-"""The figure of a whole sweep. It chooses its panels, lines and scales from the table."""
+"""The figure of a whole sweep. It chooses its panels, lines and scales from the table.
+
+With `--plot` and `plot_service`, the last varied key is the x-axis, and each combination of the
+others is a line. However, if any key has more than seven values, the key with the most becomes the
+x-axis. Axes that span a wide range are logarithmic.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from math import ceil, sqrt
