@@ -43,6 +43,11 @@ def reject(where: str, found: object, allowed: str, hint: str = "") -> NoReturn:
     raise ScenarioError(mismatch(where, allowed, describe_input(found), hint))
 
 
+def reject_described(where: str, description: str, allowed: str) -> NoReturn:
+    """Reject an input that is described in words, and so needs no quotes."""
+    raise ScenarioError(mismatch(where, allowed, description))
+
+
 def reject_missing(where: str, allowed: str) -> NoReturn:
     raise ScenarioError(mismatch(where, allowed, "nothing"))
 

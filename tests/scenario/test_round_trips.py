@@ -186,7 +186,7 @@ BAD_FILES: list[tuple[str, bytes]] = [
     ("line 2, from 'A' to 'B': expected", b"from,A,B\nA,,-1\nB,1,\n"),
     ("expected up to 2,000,000 ms", b"from,A,B\nA,,2000000.1\nB,1,\n"),
     ("unexpected end of data", b'from,A,B\n"A,,1\n'),
-    ("got '301 cities'", b"from" + b",a" * 301 + b"\na,1"),
+    ("got 301 cities", b"from" + b",a" * 301 + b"\na,1"),
     ("save it as CSV", b"PK\x03\x04\xff\0"),
     ("(8 MiB), got 8,388,609", b"x" * (2**23 + 1)),
 ]

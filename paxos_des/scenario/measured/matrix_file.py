@@ -96,13 +96,13 @@ def describe_way(source: str, target: str) -> str:
 
 def require_city_count(count: int, where: str) -> None:
     if not 0 < count <= CITIES_MAX:
-        parse.reject(where, f"{count:,} cities", f"1 to {CITIES_MAX} cities")
+        parse.reject_described(where, f"{count:,} cities", f"1 to {CITIES_MAX} cities")
 
 
 def _rows(text: str, where: str) -> list[TableRow]:
     lines = list(islice(numbered_lines(text), _ROWS_MAX + 1))
     if len(lines) > _ROWS_MAX:
-        parse.reject(where, "more", f"at most {_ROWS_MAX:,} rows")
+        parse.reject_described(where, "more", f"at most {_ROWS_MAX:,} rows")
     rows = split_rows(lines, where)
     if not rows:
         require_city_count(0, where)

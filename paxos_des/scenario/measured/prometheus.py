@@ -67,7 +67,9 @@ def _series(text: str, where: str) -> dict[tuple[str, str], list[_Line]]:
     """Return the lines of each histogram and summary, by its name and its other labels."""
     lines = list(islice(numbered_lines(text), _LINES_MAX + 1))
     if len(lines) > _LINES_MAX:
-        parse.reject(where, "more", f"at most {_LINES_MAX:,} lines: pick one metric with grep")
+        parse.reject_described(
+            where, "more", f"at most {_LINES_MAX:,} lines: pick one metric with grep"
+        )
     series = defaultdict(list)
     for number, line in lines:
         place, found = f"{where}, line {number}", _LINE.fullmatch(line)

@@ -64,7 +64,10 @@ def explain(request: RunRequest) -> str:
     with suppress(InputError):
         if found := find_difference(request):
             return str(found)
-    return "it depends on what this process has run before"
+    return (
+        "it depends on a patch, such as mock.patch or monkeypatch, that other processes lack (use "
+        "a subclass or params instead), or on what this process has run before"
+    )
 
 
 def find_difference(request: RunRequest) -> Difference | None:
