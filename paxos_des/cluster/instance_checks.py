@@ -139,6 +139,10 @@ class InstanceChecks:
                     self._report(too_late(declared))
 
     def _report(self, declared: Declared) -> None:
-        if self._suite.is_selected(RUNS_AS[declared.attribute]):
+        if not self._suite.is_selected(RUNS_AS[declared.attribute]):
+            return
+        if declared.may_be_intended:
+            self._suite.add(Eventually(declared.check, None), self._cluster.trace)  # "not checked"
+        else:
             reason = f"it was not evaluated, because {declared.obstacle}"
             self._suite.add(Unevaluated(declared.check, reason), self._cluster.trace)

@@ -165,8 +165,9 @@ def test_a_bound_invariant_follows_its_node_through_a_crash(define):
 
 TWO_MIXINS = "class A: invariants = [with_memory]\nclass B: invariants = [intact]\n"
 LATE = "class Member(Base):\n def serve(self, r): super().serve(r); self.{} = {}"
+NEVER_CALLED = "\n def audit(self): self.{}[0]([self])"
 UNEVALUATED = [
-    (TWO_MIXINS + "class Member(A, B, Base): pass", "A.invariants hides B.invariants"),
+    (in_init("self.invariants = [intact]") + NEVER_CALLED.format("invariants"), "callbacks"),
     (TWO_MIXINS + "class Member(Base, A, B): pass", "Node.invariants hides"),
     (LATE.format("invariants", "[intact]"), "set too late"),
     (in_init("self.invariants = intact"), "must be a list"),
@@ -178,6 +179,7 @@ UNEVALUATED = [
     (LATE.format("eventually", "[intact]"), "set too late"),
     (in_init("self.eventually = [lambda nodes: intact([self])]"), "closures"),
     (in_init("self.model = constant", "self.operations = ['x']"), "self.operations"),
+    (in_init("self.eventually = [intact]") + NEVER_CALLED.format("eventually"), "callbacks"),
 ]
 
 
@@ -189,6 +191,60 @@ def test_a_check_that_is_not_evaluated_makes_the_verdict_unknown(define, source,
     assert reason in str(run)
     with pytest.warns(UntestedWarning, match=reason):
         assert_safe(run)
+
+
+OVERRIDES = "class A: {0} = {1}\nclass B(Base): {0} = {2}\nclass Member(A, B): pass"
+SKIPPED = [
+    (OVERRIDES.format("invariants", "[lambda nodes: None]", "[intact]"), "A.invariants hides B"),
+    (
+        in_init("self.invariants = [intact]", "for f in self.invariants: f([]), f.__name__"),
+        "itself",
+    ),
+    (OVERRIDES.format("eventually", "[lambda nodes: None]", "[intact]"), "A.eventually hides B"),
+    (OVERRIDES.format("model", "lambda state, _: (state, 8)", "constant"), "A.model hides B"),
+    (in_init("self.eventually = [intact]", "all(f([]) for f in self.eventually)"), "itself"),
+    (in_init("self.model = constant", "print(self.model(1, 2))"), "itself"),
+]
+
+
+@pytest.mark.parametrize(("source", "reason"), SKIPPED, ids=range(len(SKIPPED)))
+def test_a_check_that_is_overridden_or_left_to_the_node_only_gets_a_warning(define, source, reason):
+    with pytest.warns(UntestedWarning, match=reason):
+        run = simulate(Scenario(protocol=define(source), **SMALL))
+
+    assert run.ok
+    assert "model" in source or run.verdicts["intact"] == "not checked"
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize(("source", "reason"), SKIPPED[:2], ids=range(2))
+def test_searches_pass_and_name_a_skipped_invariant(define, source, reason):
+    scenario = Scenario(protocol=define(source), **SMALL)
+
+    with pytest.warns(UntestedWarning, match=reason):
+        report = fuzz(scenario, seeds=range(2), strategy="random-delays", jobs=1)
+    explored = explore(scenario)
+
+    assert (report.verdict, explored.verdict) == ("ok", "ok")
+    assert reason in str(explored.scope.unseen)
+
+
+MENTIONS = [
+    "len(self.NAME)",
+    "f'{self.NAME!r}' if self.NAME else intact in self.NAME",
+    "[f.__name__ for f in self.NAME]",
+    "', '.join(f.__name__ for f in self.NAME)",
+]
+
+
+@pytest.mark.parametrize("mention", MENTIONS, ids=range(len(MENTIONS)))
+def test_a_check_that_the_node_only_mentions_is_evaluated(define, mention):
+    on_instance = in_init("self.NAME = [intact]", mention)
+    in_class = in_init(mention) + "\n NAME = [intact]" + NEVER_CALLED.format("NAME")
+
+    for source, name in product((on_instance, in_class), ("invariants", "eventually")):
+        for has_bug, verdict in ((True, "violated"), (False, "ok")):
+            assert run_of(define(source.replace("NAME", name), has_bug=has_bug)).verdict == verdict
 
 
 def test_each_run_gets_its_own_copy_of_a_default_dict(define):
@@ -232,8 +288,8 @@ def test_a_second_model_makes_the_verdict_unknown(define):
         "class A:\n def invariants(self): pass\nclass Member(Base, A): pass",
         in_init("if not hasattr(self, 'env'): self.env = {}", "self.env['key'] = 1"),
         in_init("self.model = {}", "self.eventually = 5"),
-        in_init("self.model = constant", "self.model(1, 2)"),
-        in_init("self.eventually = [intact]", "for call in self.eventually: call([])"),
+        in_init("self.model = lambda size: size", "self.model(1)"),
+        in_init("self.eventually = [lambda _: None]", "for call in self.eventually: call([])"),
     ],
     ids=range(9),
 )
@@ -256,8 +312,9 @@ def test_a_run_of_one_other_check_keeps_its_digest(define):
         (UNEVALUATED[0][0], False, "unknown"),
         (UNEVALUATED[2][0], False, "unknown"),
         (BOUND, False, "unknown"),
+        (UNEVALUATED[1][0], False, "unknown"),
     ],
-    ids=range(5),
+    ids=range(6),
 )
 def test_explore_evaluates_an_invariant_or_says_that_it_did_not(define, source, has_bug, verdict):
     assert explore(Scenario(protocol=define(source, has_bug=has_bug), **SMALL)).verdict == verdict

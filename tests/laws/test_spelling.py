@@ -137,7 +137,7 @@ def test_a_list_that_the_nodes_use_is_said_to_be_not_checked():
 @pytest.mark.parametrize(
     "code",
     [
-        "def describe(self):\n        return len(self.eventually)",
+        "def on_start(self):\n        self.callbacks = list(self.eventually)",
         "def on_start(self):\n        (lambda node: node.eventually)(self)",
     ],
 )

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from paxos_des.names import invariant_name, is_of_package
 from paxos_des.node import Node
 from paxos_des.node.newer_members import has_check_signature
-from paxos_des.node.runtime.own_methods import reads_member
+from paxos_des.node.runtime.own_methods import may_call_items, may_raise, reads_member
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import real_code
@@ -26,6 +26,10 @@ class Declared(NamedTuple):
     attribute: str
     function: Any  # None if it is not known, as for a property
     obstacle: str | None = None  # why it cannot be evaluated
+    may_be_intended: bool = False
+    """Whether correct code can have that obstacle. The check is then reported as "not checked",
+    with a warning, instead of making the verdict "unknown".
+    """
 
     @property
     def check(self) -> str:
@@ -39,11 +43,7 @@ class Declared(NamedTuple):
 
 
 def declared_on_instance(node: Node) -> Iterator[Declared]:
-    """Yield the checks in a node's own attributes.
-
-    A `model` or `eventually` that the node reads is its own data. So is a function with
-    parameters that no check could have.
-    """
+    """Yield the checks in a node's own attributes."""
     kind, attributes = type(node), vars(node)
     for attribute in ATTRIBUTES:
         value = attributes.get(attribute)
@@ -54,29 +54,42 @@ def declared_on_instance(node: Node) -> Iterator[Declared]:
         ):
             yield Declared(attribute, None, f"self.{attribute} must be a list, not an iterator")
         for function in _functions_in(value):
-            if function in _functions_in(getattr(kind, attribute, None)):
+            is_inherited = function in _functions_in(getattr(kind, attribute, None))
+            if is_inherited or _is_own_data(kind, attribute, function):
                 continue
-            if attribute != "invariants" and reads_member(kind, attribute):
-                continue
-            fits = has_check_signature(attribute, function)
-            if fits or not (attribute == "model" or reads_member(kind, attribute)):
-                obstacle = _obstacle(node, attribute, function)
-                if not fits:
-                    obstacle = f"a function in self.{attribute} must take (nodes) or (nodes, seen)"
-                yield Declared(attribute, function, obstacle)
+            if may_call_items(kind, attribute, follows_uncalled=False):
+                obstacle = (
+                    f"{kind.__name__} uses self.{attribute} itself (declare {attribute} in the "
+                    "class to have it checked, or rename the attribute)"
+                )
+                yield Declared(attribute, function, obstacle, may_be_intended=True)
+            else:
+                yield Declared(attribute, function, _obstacle(node, attribute, function))
+
+
+def _is_own_data(kind: type[Node], attribute: str, function: Callable[..., Any]) -> bool:
+    """Return whether a function is clearly no check: its parameters do not fit, or it is a callback
+    that asserts nothing.
+    """
+    is_read = reads_member(kind, attribute)
+    if not has_check_signature(attribute, function):
+        return is_read or attribute == "model"
+    return is_read and attribute == "eventually" and not may_raise(function)
 
 
 def _obstacle(node: Node, attribute: str, function: Callable[..., Any]) -> str | None:
     kind, attributes = type(node), vars(node)
-    if attribute == "model":
-        if attributes.get("operations", kind.operations) is kind.operations:
-            return None
-        return "clients cannot use self.operations (declare operations in the class)"
-    if reads_member(kind, attribute):
+    if not has_check_signature(attribute, function):
+        return f"a function in self.{attribute} must take (nodes) or (nodes, seen)"
+    if may_call_items(kind, attribute):  # in a method that nothing calls
         return (
             f"{kind.__name__} reads self.{attribute}, so it may hold callbacks (declare the "
             "checks in the class, or rename the attribute)"
         )
+    if attribute == "model":
+        has_same_operations = attributes.get("operations", kind.operations) is kind.operations
+        why = "clients cannot use self.operations (declare operations in the class)"
+        return None if has_same_operations else why
     is_list = isinstance(attributes[attribute], list | tuple)
     if not (is_list and isinstance(function, FunctionType | MethodType)):
         return f"self.{attribute} must be a list of functions"
@@ -103,7 +116,7 @@ def belongs_to_incarnation(function: object) -> bool:
 @code_cache(maxsize=256)
 def hidden_in(kind: type[Node]) -> tuple[Declared, ...]:
     """Return the checks of base classes that an unrelated base class hides. A subclass, or an empty
-    list, replaces checks on purpose.
+    list, certainly replaces checks on purpose. A mixin may do so, but a default of `Node` does not.
     """
     hidden: list[Declared] = []
     for attribute in ATTRIBUTES:
@@ -118,11 +131,10 @@ def hidden_in(kind: type[Node]) -> tuple[Declared, ...]:
             if is_of_package(first):
                 advice = f"make {base.__name__} the first base class"
             obstacle = f"{first.__name__}.{attribute} hides {base.__name__}.{attribute} ({advice})"
-            functions = _checks_in(attribute, getattr(base, attribute, None))
-            if functions and not reads_member(kind, attribute):
-                hidden += (
-                    Declared(attribute, one, obstacle) for one in functions if one not in visible
-                )
+            for function in _checks_in(attribute, getattr(base, attribute, None)):
+                if function not in visible:
+                    may_be_intended = not is_of_package(first) or reads_member(kind, attribute)
+                    hidden.append(Declared(attribute, function, obstacle, may_be_intended))
     return tuple(hidden)
 
 

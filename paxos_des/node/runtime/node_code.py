@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from dis import Instruction
 from functools import cached_property
 from inspect import isfunction, unwrap
+from itertools import pairwise
 from pathlib import Path
 from types import CodeType, FunctionType, UnionType
 from typing import Any, NamedTuple, get_args
@@ -23,6 +24,10 @@ _NODE_VARIABLES = ("self", "node")
 """A variable or attribute with such a name holds the node, unless its value is known."""
 _CALLS = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
 _COMPARISONS = ("IS_OP", "COMPARE_OP")
+_INSPECTING_STEPS = (
+    *_COMPARISONS, "CONTAINS_OP", "TO_BOOL", "POP_JUMP", "UNARY_NOT", "FORMAT_", "CONVERT_VALUE",
+)  # fmt: skip
+_INSPECTING_FUNCTIONS = ("len", "bool", "repr", "str", "print", "callable")
 
 
 class _Function(NamedTuple):
@@ -98,6 +103,15 @@ class NodeCode:
 
     def reads(self, name: str) -> bool:
         """Return whether the code reads a member of the node, other than to add to it."""
+        return any(self._reads(name))
+
+    def may_call(self, name: str) -> bool:
+        """Return whether the code may call the functions that a member holds. It cannot if it only
+        counts, tests or prints them.
+        """
+        return not all(_only_inspects(function, read) for function, read in self._reads(name))
+
+    def _reads(self, name: str) -> Iterator[tuple[_Function, Instruction]]:
         for function in self._naming(name):
             if function.method in ("__eq__", "__hash__", "__repr__"):  # as of a dataclass
                 continue
@@ -110,9 +124,8 @@ class NodeCode:
                         reads = [read for read in reads if _line(read) < _line(step)]
                     else:
                         reads.append(step)
-            if reads:
-                return True
-        return False
+            for read in reads:
+                yield function, read
 
     def _may_be_node(self, owner: Reference) -> bool:
         is_class = any(owner.value is one for one in self._kind.__mro__)
@@ -183,6 +196,37 @@ node_code: Callable[..., NodeCode] = code_cache(maxsize=256)(NodeCode)
 
 def _line(step: Instruction) -> int:
     return (step.positions and step.positions.lineno) or 0
+
+
+def _only_inspects(function: _Function, read: Instruction) -> bool:
+    """Return whether the value of an attribute is used up at once, as in `len(self.NAME)`."""
+    steps = list(function.references())
+    index = [step.offset for step, _ in steps].index(read.offset)
+    (_, callee), (following, _) = steps[index - 2], steps[index + 1]
+    if (following.opname, following.arg) == ("CALL", 1) and callee.name in _INSPECTING_FUNCTIONS:
+        return True
+    return following.opname.startswith(_INSPECTING_STEPS) or _lists_names(function, _line(read))
+
+
+def _lists_names(function: _Function, line: int) -> bool:
+    """Return whether a line starts a loop that uses nothing but the `__name__` of its items."""
+    for code in nested_code(function.code):
+        steps = list(references(code, {}, {}))
+        for (loop, _), (store, _) in pairwise(steps):
+            if loop.opname == "FOR_ITER" and "STORE_FAST" in store.opname and _line(store) == line:
+                item = store.argval[0] if isinstance(store.argval, tuple) else store.argval
+                loads = sum(_loaded_by(step).count(item) for step, _ in steps)
+                name = Reference("__name__", owner=Reference(item))
+                return loads == [reference for _, reference in steps].count(name) > 0
+    return False
+
+
+def _loaded_by(step: Instruction) -> tuple[str, ...]:
+    """Return the local variables that an instruction uses. It may combine two operations."""
+    if "LOAD_FAST" not in step.opname or step.opname == "LOAD_FAST_AND_CLEAR":
+        return ()
+    names = step.argval if isinstance(step.argval, tuple) else (step.argval,)
+    return names[1:] if step.opname.startswith("STORE_FAST") else names
 
 
 def _is_base(owner: Reference, step: Instruction, code: CodeType) -> bool:

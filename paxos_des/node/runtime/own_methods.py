@@ -13,6 +13,7 @@ from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request, wake_loop
+from paxos_des.node.newer_members import has_check_signature
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.events import PrimaryEvent
 from paxos_des.node.runtime.node_code import MemberUse, node_code
@@ -101,6 +102,15 @@ def uses_member(kind: type, name: str) -> bool:
 @code_cache(maxsize=1024)
 def reads_member(kind: type, name: str) -> bool:
     return node_code(kind).reads(name)
+
+
+@code_cache(maxsize=1024)
+def may_call_items(kind: type, name: str, *, follows_uncalled: bool = True) -> bool:
+    """Return whether a class may call the functions in a member itself. Without `follows_uncalled`,
+    methods that nothing calls are ignored.
+    """
+    code = node_code(kind) if follows_uncalled else node_code(kind, follows_uncalled=False)
+    return code.may_call(name)
 
 
 def place_of_use(kind: type, name: str) -> str | None:
@@ -214,16 +224,27 @@ def listed_in_eventually(kind: type) -> tuple[Callable[..., object], ...]:
 
 
 def eventually_of(kind: type) -> tuple[Callable[..., object], ...]:
-    """Return those of them that are checked. If a method uses the list, they may be callbacks. If
-    only other code uses it, they are checked if one of them asserts something.
+    """Return those of them that are checked. If a method may call or replace them, they may be
+    callbacks. After any other use of the list, they are checked if one of them asserts something.
     """
     listed = listed_in_eventually(kind)
-    if not listed or uses_in_method(kind, "eventually"):
-        return ()
-    return () if uses_member(kind, "eventually") and not any(map(_raises, listed)) else listed
+    if not (listed and uses_member(kind, "eventually")):
+        return listed
+    if uses_in_method(kind, "eventually"):
+        may_call = may_call_items(kind, "eventually", follows_uncalled=False)
+        is_only_mentioned = reads_member(kind, "eventually") and not may_call
+        if not (is_only_mentioned and all(map(_takes_nodes, listed))):
+            return ()
+    return listed if any(map(may_raise, listed)) else ()
 
 
-def _raises(function: Callable[..., object]) -> bool:
+def _takes_nodes(function: Callable[..., object]) -> bool:
+    takes_one_node = function.__code__.co_varnames[:1] in (("self",), ("node",))
+    return has_check_signature("eventually", function) and not takes_one_node
+
+
+def may_raise(function: Callable[..., object]) -> bool:
+    """Return whether a function, or the user's code that it calls, has an `assert` or a `raise`."""
     for one in code_of(function).functions:
         if any(opmap["RAISE_VARARGS"] in code.co_code[::2] for code in nested_code(one.__code__)):
             return True

@@ -88,12 +88,16 @@ class LocalStates:
         self._roster = self.new_roster()
         self._contents: dict[int, Hashable] = {}  # the key of each input's content
         self.shared = SharedState(scope.scenario)
-        self.unevaluated = {
-            one.check: one.obstacle
-            for one in hidden_checks(scope.scenario)
-            if one.attribute == "invariants"
-        }
+        self.unevaluated: dict[str, str | None] = {}
+        self._skipped: dict[str, str | None] = {}  # the same, but without effect on the verdict
+        for hidden in hidden_checks(scope.scenario):
+            if hidden.attribute == "invariants":
+                self._note_unevaluated(hidden)
         self.invariants = self._find_invariants()
+
+    def _note_unevaluated(self, declared: Declared) -> None:
+        obstacles = self._skipped if declared.may_be_intended else self.unevaluated
+        obstacles.setdefault(declared.check, declared.obstacle)
 
     def _find_invariants(self) -> list[Callable[..., object]]:
         """Return the invariants of the classes, and those that the nodes set when they start."""
@@ -115,6 +119,8 @@ class LocalStates:
     def unseen(self) -> Iterator[str]:
         """Name what the nodes have done that the search does not follow."""
         yield from self.shared.unseen
+        for check, obstacle in self._skipped.items():
+            yield f"{check}, because {obstacle}"
         if self._roster.has_early_output and self._scope.budget.crashes:
             yield "crashes that lose writes of an earlier handler, which waits=False can reveal"
 
@@ -156,7 +162,7 @@ class LocalStates:
             return Effect((), error=probe.error)
         for declared in _invariants_of(probe.runtime.node):
             if not any(is_same_function(declared.function, known) for known in self.invariants):
-                self.unevaluated.setdefault(declared.check, too_late(declared).obstacle)
+                self._note_unevaluated(too_late(declared))
         stored = _key_of_disk(probe.disk) if self._scope.budget.crashes else None
         state = self.lives.number((node, probe.key(self.shared.objects), stored), life)
         if state not in self.timers:
