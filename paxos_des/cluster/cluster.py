@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial, wraps
 from operator import itemgetter
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, TypeVar
 
 from paxos_des.cluster.eventually_watch import EventuallyWatch
 from paxos_des.cluster.faults.failed_nodes import FailedNodes
@@ -33,7 +33,7 @@ from paxos_des.scenario.scenario import RESULT_OF, Scenario
 from paxos_des.sim.choices import ChoiceSource, SeededRandom
 from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.delays import Constant, Delay
-from paxos_des.sim.disk import DiskFaultModel
+from paxos_des.sim.disk import Disk, DiskFaultModel
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.sim.events import DropEvent, EndEvent, HealEvent, PrimaryEvent
@@ -44,7 +44,7 @@ from paxos_des.sim.processes import ProcessTable
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.scripted_timers import ScriptedTimers
 from paxos_des.sim.trace import Trace
-from paxos_des.support.first_release import compat, has_old_hooks, old_attributes
+from paxos_des.support.first_release import compat, has_old_rules, old_attributes
 from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.support.time_limit import raise_if_time_is_up
 
@@ -78,7 +78,7 @@ class PreparedScenario(NamedTuple):
     client_config: ClientConfig
     params: dict[str, object]
     costs: dict[NodeId, tuple[Delay, Delay]]  # of receiving and sending, if a node has any
-    has_old_hooks: bool
+    builder: "Builder"
 
 
 @once_per_scenario
@@ -92,7 +92,7 @@ def prepare(scenario: Scenario) -> PreparedScenario:
         client_config(scenario),
         dict(scenario.params),
         _costs(scenario),
-        has_old_hooks(scenario.definition),
+        compat("old_rules").OldBuilder(scenario) if has_old_rules(scenario) else Builder(),
     )
 
 
@@ -157,6 +157,32 @@ def _plan(scenario: Scenario, roles: Topology) -> NetworkPlan:
 TO_ITSELF = LinkConfig(Constant(1))
 
 
+class Builder:
+    """Makes the parts of a cluster. All runs of a scenario share one."""
+
+    network_type = Network
+    machine_type = Machine
+    injector_type = FaultInjector
+
+    def make_roster(self, cluster: "Cluster", prepared: PreparedScenario) -> Roster:
+        roster = Roster(prepared.topology.servers, cluster.scenario.horizon_us, prepared.params)
+        roster.clients = frozenset(prepared.topology.clients)
+        roster.has_own_roles = roster.restores_early = cluster.protocol.has_own_roles
+        return roster
+
+    def make_node(self, cluster: "Cluster", name: NodeId) -> Node | type[Node]:
+        scenario = cluster.scenario
+        if name in scenario.client_names:
+            return client_of(scenario, None, name, cluster.choices, prepare(scenario).client_config)
+        return cluster.protocol.make_server(scenario, name)
+
+    def make_disk(self, machine: Machine, model: DiskFaultModel) -> Disk:
+        return machine.use_disk(model)
+
+    def histories(self, cluster: "Cluster") -> dict[NodeId, LeaderHistory]:
+        return cluster.protocol.histories_of(cluster.leaders, cluster.roster)
+
+
 @old_attributes("fail", "heal", "crash", "restart", "pause", "resume", world="env")
 class Cluster:
     """A scenario's machines, links and faults, in their own SimPy environment.
@@ -183,6 +209,7 @@ class Cluster:
     ) -> None:
         protocol = self.protocol = protocol_named(scenario.protocol)
         prepared = self._prepared = prepare(scenario)
+        builder = self._builder = prepared.builder
         self.scenario = scenario
         self.trace = trace  # the `Trace` that records the events
         self.env = DeterministicEnvironment() if env is None else env
@@ -192,28 +219,19 @@ class Cluster:
         self._connections = None
         if scenario.transport == "ordered":
             self._connections = OrderedNetwork(*parts, scenario.transport_retry_us)
-        is_usual = scenario.transport in ("datagram", "ordered")
-        datagrams = Network if is_usual else compat("old_choices").NETWORKS[scenario.transport]
-        self.network: Network = self._connections or datagrams(*parts)
+        self.network: Network = self._connections or builder.network_type(*parts)
         self.stop_condition = StopCondition(
             scenario, self.env, trace, has_answers=protocol.client_habits.gets_answers
         )
         self.choices = choices
         trace.conversion = protocol.conversion
-        self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
-        self.roster.clients = frozenset(prepared.topology.clients)
-        self.roster.has_old_inboxes = scenario.inbox_rules == "v1"
-        self.roster.has_own_roles = protocol.has_own_roles
-        self.roster.restores_early = protocol.has_own_roles and scenario.role_rules != "v1"
+        self.roster = builder.make_roster(self, prepared)
         program_hooks().prepare(self)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
-        create: Callable[[NodeId], Node | type[Node]] = self._create
-        if scenario.progress_rules == "v1":
-            create = partial(compat("old_progress").create_with_old_rules, create)
         for name in scenario.node_names:
-            self._add(name, partial(create, name))
+            self._add(name, partial(builder.make_node, self, name))
         self.processors = {
             name: self.machines[name].use_processor(*costs)
             for name, costs in prepared.costs.items()
@@ -245,9 +263,7 @@ class Cluster:
 
     def histories(self) -> dict[NodeId, LeaderHistory]:
         """Return what each node has learned."""
-        if self._prepared.has_old_hooks:
-            return dict(compat("old_hooks").old_histories(self))
-        return self.protocol.histories_of(self.leaders, self.roster)
+        return self._builder.histories(self)
 
     def injector(self) -> FaultInjector:
         """Return the fault injector, also if the scenario has no faults. Call it before `start`."""
@@ -304,7 +320,9 @@ class Cluster:
         scenario, pump = self.scenario, None
         if scenario.pump != "plain" and name not in scenario.client_names:
             pump = partial(AdversarialPump, wait_us=scenario.pump_wait_us, skip=scenario.pump_skip)
-        machine = Machine(name, create, self.network, self._on_change, pump, self.roster)
+        machine = self._builder.machine_type(
+            name, create, self.network, self._on_change, pump, self.roster
+        )
         self.machines[name] = machine
         if self._connections is not None:
             machine.connections = self._connections
@@ -313,34 +331,20 @@ class Cluster:
             model = DiskFaultModel(
                 fsync=scenario.fsync, torn=faults.torn, lost_names=faults.lost_names
             )
-            disk = machine.use_disk(model)
-            if faults.corrupt or faults.fsync_fails or faults.misdirected:
-                kind = compat("old_choices").UnreliableDisk
-                disk = kind.install(machine.stable_storage, model, faults)
+            disk = self._builder.make_disk(machine, model)
             disk.ignores_failures = self.protocol.failed_fsync == "ignore"
             disk.truncates_at_rot = self.protocol.corrupt_disk == "truncate"
-        if scenario.default_random == "same":
-            machine.has_own_default_seed = False
         if scenario.moves_timers:
             machine.timers = ScriptedTimers(machine)
         if scenario.has_clocks:
             machine.timers.use_clock(NodeClock(self.env, *scenario.clock_of(name)))
 
-    def _create(self, name: NodeId) -> Node | type[Node]:
-        scenario = self.scenario
-        if name in scenario.client_names:
-            return client_of(scenario, None, name, self.choices, self._prepared.client_config)
-        if self._prepared.has_old_hooks:
-            return cast("Node", compat("old_hooks").old_node(self, name))
-        return self.protocol.make_server(scenario, name)
-
     def _add_faults(self, scenario: Scenario) -> None:
         """Schedule the faults of the scenario and of the schedule, and what draws random ones."""
         roles, choices = self._prepared.topology, self.choices
-        injector = self.fault_injector = FaultInjector(
+        injector = self.fault_injector = self._builder.injector_type(
             roles, self.machines, self.network, self.stop_condition.await_request
         )
-        injector.has_old_rules = scenario.crash_rules == "v1"
         if scenario.has_timed_failures:
             self.env.call_at(scenario.failed_at_us, self.failed.fail, injector)
         if scenario.has_script:

@@ -87,7 +87,6 @@ class FaultInjector:
     called when a fault has added a request.
     """
 
-    has_old_rules = False  # see the key `crash_rules`
     bound: "FaultBudget | None" = None  # of a nemesis, while it is bounded: see `is_allowed`
     spared: frozenset[tuple[FaultKind, NodeId]] = frozenset()  # see `is_allowed`
 
@@ -417,7 +416,7 @@ class FaultInjector:
             del numbers[number]
             if not numbers:
                 del self._holds[hold]
-            elif kind == "crash" and not self.has_old_rules:
+            elif kind == "crash":
                 self._stop_waiting(place[0], number)
             if numbers or not self._was_failed.get(hold):
                 self._set(*hold)
@@ -451,8 +450,7 @@ class FaultInjector:
             waiting[number] = when
             self._waiting[name] = waiting
             machine.stable_storage.on_crash_at_write = partial(self._on_crash_at_write, name)
-            if not self.has_old_rules:
-                machine.stable_storage.restart = partial(self._end_brief_crash, name)
+            machine.stable_storage.restart = partial(self._end_brief_crash, name)
 
     def _waiting_at(self, name: NodeId) -> dict[int, When]:
         """Return the crashes of a node that wait for a write, by number. One crash serves all."""
@@ -462,16 +460,18 @@ class FaultInjector:
         return self._waiting.get(name, {})
 
     def _on_crash_at_write(self, name: NodeId, when: When) -> None:
-        numbers = self._holds.get(("crash", (name,)), {})
         for number in self._waiting.pop(name, ()):
             if effect := self.effects.by_number.get(number):
                 effect.has_changed = effect.has_crashed_at_write = True
-            if self.has_old_rules:
-                continue
-            if numbers.get(number) is _BRIEF and len(numbers) > 1:
-                del numbers[number]  # nothing else would, and a script may begin thousands
-            elif when == "after-send" and number in numbers:
-                numbers[number] = _BRIEF
+            self._update_hold(name, number, when)
+
+    def _update_hold(self, name: NodeId, number: int, when: When) -> None:
+        """Keep a crash `after-send` that has happened from holding its node down."""
+        numbers = self._holds.get(("crash", (name,)), {})
+        if numbers.get(number) is _BRIEF and len(numbers) > 1:
+            del numbers[number]  # nothing else would, and a script may begin thousands
+        elif when == "after-send" and number in numbers:
+            numbers[number] = _BRIEF
 
     def _end_brief_crash(self, name: NodeId) -> None:
         """Restart a node. Crashes that have begun while it was down keep their windows."""
@@ -531,11 +531,14 @@ class FaultInjector:
                 machine.disk.slow_by(sum(amounts))
                 self.note(machine.name, None, kind, sum(amounts))
 
+    def _share_crash(self, machine: Machine, holds: dict[int, Any]) -> None:
+        """Count the crashes `after-send` of a node that is down as having happened."""
+        if not machine.is_up and all(one in (_BRIEF, "after-send") for one in holds.values()):
+            holds.update(dict.fromkeys(holds, _BRIEF))
+
     def _restart_unless_held(self, machine: Machine, holds: dict[int, Any]) -> None:
+        self._share_crash(machine, holds)
         storage, amounts = machine.stable_storage, holds.values()
-        is_over = not machine.is_up and all(one in (_BRIEF, "after-send") for one in amounts)
-        if is_over and not self.has_old_rules:
-            holds.update(dict.fromkeys(holds, _BRIEF))  # they have shared this crash
         if storage is not None and all(one is _BRIEF for one in amounts):
             storage.disk.clear_pending_faults()
             if not amounts or storage.crashes_when != "after-send":

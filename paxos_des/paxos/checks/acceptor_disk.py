@@ -81,14 +81,13 @@ class AcceptorDisk:
     Attributes
     ----------
     is_readable
-        False once an item of `Acceptor` has had another form. With `has_old_rules`, also after any
-        other data.
+        False once an item of `Acceptor` has had another form.
     may_keep_state_elsewhere
         Whether it has told of a promise or a vote that had no record, and may have been in other
         data. Its records may then be only a copy, which it does not read after a restart.
     """
 
-    def __init__(self, *, has_old_rules: bool) -> None:
+    def __init__(self) -> None:
         self.is_readable = True
         self.may_keep_state_elsewhere = False
         self.records, self.records_before_restart = Records(), Records()
@@ -99,7 +98,6 @@ class AcceptorDisk:
         self.highest_deleted: DeletedVote | None = None
         self._stored_items: set[str] = set()  # those of `Acceptor` that have had a record
         self._may_have_values = False  # other data has had more than numbers and labels
-        self._has_old_rules = has_old_rules
         self._others: dict[tuple[str, Hashable], _OtherValue] = {}
 
     @property
@@ -111,7 +109,7 @@ class AcceptorDisk:
         if is_plain(entry):
             self._add_plain(entry)
             return True
-        if entry.item in ITEMS or self._has_old_rules:
+        if entry.item in ITEMS:
             self.is_readable = False
         else:
             self._add_other(entry)

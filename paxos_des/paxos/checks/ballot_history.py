@@ -10,7 +10,6 @@ votes that it has stored as `Acceptor` does.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
-from functools import partial
 from math import inf
 from typing import Any, NamedTuple
 
@@ -106,9 +105,7 @@ class BallotHistory:
         # acceptor.
         self.last_unread: dict[NodeId, int] = {}
         self.may_miss_proposals = False
-        self.disks: defaultdict[NodeId, AcceptorDisk] = defaultdict(
-            partial(AcceptorDisk, has_old_rules=context.has_old_record_rules)
-        )  # only with a user's roles
+        self.disks = defaultdict[NodeId, AcceptorDisk](AcceptorDisk)  # only with a user's roles
         self._highest_round = 0  # of any `Prepare`
         # Called with a new proposal or vote, and with its slot and ballot.
         self.on_proposal: list[Callable[[TraceEvent, Slot, Ballot], object]] = []

@@ -85,7 +85,7 @@ class PlainDurability(Durability):
         super()._on_restart(entry)
         if is_acceptor(entry.node):
             self._unreported.add(entry.node)
-            if self._disks[entry.node].truncated_below and not self._context.has_old_record_rules:
+            if self._disks[entry.node].truncated_below:
                 self._unconfirmed[entry.node] = entry.index
         if entry.node in self._truncations:
             self._old_truncations[entry.node] = self._truncations[entry.node]
@@ -133,9 +133,7 @@ class PlainDurability(Durability):
         found, report = state_on_disk(entry), history.highest_for_all.get(node)
         if report is not None and found.promised_to_all < report.ballot:
             self._on_missing_promise(entry, None, report)
-        first = self._obsolete_below
-        if not self._context.has_old_record_rules:
-            first = min(first, self._disks[node].truncated_below)
+        first = self._first_needed(node)
         slots = sorted(slot for slot in history.slots if slot >= first)
         for slot in slots:
             facts = history.slots[slot]
@@ -147,10 +145,14 @@ class PlainDurability(Durability):
                 if found.highest(slot) < report.ballot:
                     self._on_missing_promise(entry, slot, report)
 
+    def _first_needed(self, node: NodeId) -> Slot:
+        """Return the first slot whose records an acceptor has to keep."""
+        return min(self._obsolete_below, self._disks[node].truncated_below)
+
     def _judge_deletions(self, entry: RecoverEvent) -> None:
         """Judge the slots that the history has dropped, by the highest vote that was deleted."""
         node, disk = entry.node, self._disks[entry.node]
-        if disk.highest_deleted is None or self._context.has_old_record_rules:
+        if disk.highest_deleted is None:
             return
         slot, ballot, index = disk.highest_deleted
         is_found = any(vote.slot == slot for vote in entry.votes)
@@ -203,7 +205,7 @@ class PlainDurability(Durability):
         """Return whether a slot may be truncated by a message or an item of the user's own."""
         history, disk = self._history, self._disks[node]
         below = self._obsolete_below
-        if history.may_miss_proposals and not self._context.has_old_record_rules:
+        if history.may_miss_proposals:
             below = max(below, self._highest_snapshot())
         if slot >= below:
             return False

@@ -132,15 +132,13 @@ class KeptPromises(Check):
 
     name: ClassVar[str] = Promises.name
 
-    def __init__(self, history: BallotHistory, context: CheckContext) -> None:
+    def __init__(self, history: BallotHistory) -> None:
         history.on_hidden_vote.append(self._on_hidden_vote)
         history.watermark.on_rise.append(self._drop)
-        self._history, self._context = history, context
+        self._history = history
         self._records: defaultdict[Slot, dict[NodeId, DurableEvent]] = defaultdict(dict)
 
     def observers(self) -> Observers:
-        if self._context.has_old_record_rules:
-            return {Voted: self._on_record}
         return {Voted: self._on_record, Promised: self._on_stored_promise}
 
     def _on_hidden_vote(self, entry: TraceEvent, vote: HiddenVote) -> None:
@@ -230,23 +228,26 @@ class WholeReports(Check):
 class OwnRolesSuite(CheckSuite):
     """The checks of a variant of Paxos in which a role is the user's."""
 
+    promises_type = KeptPromises
+    durability_type = PlainDurability
+
     def _make_shared(self, context: CheckContext) -> None:
         super()._make_shared(context)
         self._evidence = VoteEvidence(reads_records=False)
-        self._facts = BallotHistory(self._quorums, context)
+        self._facts = self._make_history(context)
         self._writes = AcceptorWrites(self._facts, self._acceptors)
 
     def _make_acceptor_checks(self, context: CheckContext) -> list[Check]:
         history = self._facts
         shared = self._acceptors, self.votes, self._watermark, context, self._evidence
         return [
-            KeptPromises(history, context),
+            self.promises_type(history),
             WholeReports(history),
-            PlainDurability(history, *shared),
+            self.durability_type(history, *shared),
         ]
 
     def _make_exactly_once(self, context: CheckContext) -> Check | None:
-        if context.has_old_record_rules or not context.extends_roles:
+        if not context.extends_roles:
             return super()._make_exactly_once(context)
         return self._make_chosen_answers(context, self._facts)
 

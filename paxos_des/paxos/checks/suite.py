@@ -58,8 +58,7 @@ class CheckSuite(Suite):
     def _make_checks(self, context: CheckContext) -> list[Check]:
         acceptors, watermark, evidence = self._acceptors, self._watermark, self._evidence
         agreement, stable_history, *others = super()._make_checks(context)
-        quorums = self._configurations
-        senders: Senders = tuple if context.has_old_bug else counted_acceptors
+        quorums, senders = self._configurations, self._senders()
         return [
             agreement,
             ChosenOnce(self.votes, evidence),
@@ -73,6 +72,9 @@ class CheckSuite(Suite):
             *others,
         ]
 
+    def _senders(self) -> Senders:
+        return counted_acceptors
+
     def _make_acceptor_checks(self, context: CheckContext) -> list[Check]:
         acceptors, evidence = self._acceptors, self._evidence
         self._promises = Promises(acceptors, evidence)
@@ -85,10 +87,15 @@ class CheckSuite(Suite):
     def _make_laws(self, context: CheckContext) -> list[Check]:
         if not any(name in self._names for name in LAWS):
             return []
-        from paxos_des.paxos.checks import ballot_history, laws  # noqa: PLC0415 - few runs need them
+        from paxos_des.paxos.checks import laws  # noqa: PLC0415 - few runs need them
 
-        self._history = ballot_history.BallotHistory(self._quorums, context)
+        self._history = self._make_history(context)
         return laws.make_laws(self._history)
+
+    def _make_history(self, context: CheckContext) -> "BallotHistory":
+        from paxos_des.paxos.checks import ballot_history  # noqa: PLC0415 - few runs need it
+
+        return ballot_history.BallotHistory(self._quorums, context)
 
     def _make_exactly_once(self, context: CheckContext) -> Check | None:
         """Built-in roles answer what they have applied. If they have no state machine,
