@@ -9,8 +9,9 @@ from typing import Any, NamedTuple, TypeVar
 from paxos_des.cluster.eventually_watch import EventuallyWatch
 from paxos_des.cluster.faults.failed_nodes import FailedNodes
 from paxos_des.cluster.faults.failure_repair import FailureRepairProcess
+from paxos_des.cluster.faults.fault_budget import FaultBudget, FaultTolerance
 from paxos_des.cluster.faults.fault_injector import FaultInjector
-from paxos_des.cluster.faults.nemesis import FaultBudget, FaultTolerance, Nemesis
+from paxos_des.cluster.faults.nemesis import Nemesis
 from paxos_des.cluster.faults.script import Script
 from paxos_des.cluster.faults.spared_nodes import spared_nodes
 from paxos_des.cluster.forbidden_calls import ForbiddenCalls

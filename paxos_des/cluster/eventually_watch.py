@@ -8,11 +8,14 @@ from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from inspect import iscoroutine, isgenerator
 from itertools import permutations
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.eventually import NEW_DEADLINE
 from paxos_des.checks.liveness import BEFORE_DEADLINE, BEFORE_LAST_FAULT
+from paxos_des.cluster.faults.fault_injector import FaultInjector
+from paxos_des.cluster.faults.nemesis import Nemesis
+from paxos_des.cluster.stop_condition import StopCondition
 from paxos_des.errors import (
     RunawayError,
     ScenarioError,
@@ -23,8 +26,10 @@ from paxos_des.errors import (
 from paxos_des.names import NodeId, invariant_name
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import Client
-from paxos_des.node.runtime.roster import further_arguments
+from paxos_des.node.runtime.roster import Roster, further_arguments
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
+from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import (
     OUTSIDE_CORE,
     CompleteEvent,
@@ -33,10 +38,10 @@ from paxos_des.sim.events import (
     TraceEvent,
     stall_end_us,
 )
+from paxos_des.sim.machine import Machine
+from paxos_des.sim.network import Network
+from paxos_des.sim.trace import Trace
 from paxos_des.support.own_errors import raise_unless_users
-
-if TYPE_CHECKING:
-    from paxos_des.cluster.cluster import Cluster
 
 Property = Callable[..., object]
 Core = tuple[NodeId, ...]
@@ -47,10 +52,24 @@ _LAST = 2**60
 """The order of a call after all messages of its instant."""
 
 
+class _Watched(Protocol):
+    """What the watch reads of its cluster."""
+
+    scenario: Scenario
+    env: DeterministicEnvironment
+    trace: Trace
+    network: Network
+    roster: Roster
+    machines: dict[NodeId, Machine]
+    stop_condition: StopCondition
+    fault_injector: FaultInjector | None
+    nemesis: Nemesis | None
+
+
 class EventuallyWatch:
     """The functions of one run, and which have held since the deadline last began."""
 
-    def __init__(self, cluster: "Cluster", deadline_us: int) -> None:
+    def __init__(self, cluster: _Watched, deadline_us: int) -> None:
         scenario = cluster.scenario
         self._cluster, self._env, self._deadline_us = cluster, cluster.env, deadline_us
         self._functions: dict[Property, tuple[object, ...]] = {}  # each with its dict, if any

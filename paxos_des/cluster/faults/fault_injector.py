@@ -13,9 +13,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from itertools import chain
 from math import prod
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from paxos_des.cluster.faults.effects import Effects, FaultEffect, Hold, Place
+from paxos_des.cluster.faults.fault_budget import FaultBudget
 from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.faults import Fault
@@ -33,9 +34,6 @@ from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.sim.scripted_timers import ScriptedTimers
 from paxos_des.sim.storage import RESTART_US, When
-
-if TYPE_CHECKING:
-    from paxos_des.cluster.faults.nemesis import FaultBudget
 
 
 class PrimaryTracker:
@@ -87,7 +85,7 @@ class FaultInjector:
     called when a fault has added a request.
     """
 
-    bound: "FaultBudget | None" = None  # of a nemesis, while it is bounded: see `is_allowed`
+    bound: FaultBudget | None = None  # of a nemesis, while it is bounded: see `is_allowed`
     spared: frozenset[tuple[FaultKind, NodeId]] = frozenset()  # see `is_allowed`
 
     def __init__(

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
 from paxos_des.cluster.faults.failed_nodes import FailedNodes
-from paxos_des.cluster.faults.nemesis import FaultBudget
+from paxos_des.cluster.faults.fault_budget import FaultBudget
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import NotSimulatedError
