@@ -6,6 +6,7 @@ from functools import partial, wraps
 from operator import itemgetter
 from typing import Any, NamedTuple, TypeVar
 
+from paxos_des.cluster.builder import Builder, builder_of
 from paxos_des.cluster.eventually_watch import EventuallyWatch
 from paxos_des.cluster.faults.failed_nodes import FailedNodes
 from paxos_des.cluster.faults.failure_repair import FailureRepairProcess
@@ -16,7 +17,7 @@ from paxos_des.cluster.faults.script import Script
 from paxos_des.cluster.faults.spared_nodes import spared_nodes
 from paxos_des.cluster.forbidden_calls import ForbiddenCalls
 from paxos_des.cluster.stop_condition import StopCondition
-from paxos_des.cluster.workload import client_config, client_of
+from paxos_des.cluster.workload import client_config
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import ClientConfig
@@ -34,7 +35,7 @@ from paxos_des.scenario.scenario import RESULT_OF, Scenario
 from paxos_des.sim.choices import ChoiceSource, SeededRandom
 from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.delays import Constant, Delay
-from paxos_des.sim.disk import Disk, DiskFaultModel
+from paxos_des.sim.disk import DiskFaultModel
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.sim.events import DropEvent, EndEvent, HealEvent, PrimaryEvent
@@ -45,7 +46,7 @@ from paxos_des.sim.processes import ProcessTable
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.scripted_timers import ScriptedTimers
 from paxos_des.sim.trace import Trace
-from paxos_des.support.first_release import compat, has_old_rules, old_attributes
+from paxos_des.support.first_release import old_attributes
 from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.support.time_limit import raise_if_time_is_up
 
@@ -79,7 +80,7 @@ class PreparedScenario(NamedTuple):
     client_config: ClientConfig
     params: dict[str, object]
     costs: dict[NodeId, tuple[Delay, Delay]]  # of receiving and sending, if a node has any
-    builder: "Builder"
+    builder: Builder
 
 
 @once_per_scenario
@@ -93,7 +94,7 @@ def prepare(scenario: Scenario) -> PreparedScenario:
         client_config(scenario),
         dict(scenario.params),
         _costs(scenario),
-        compat("old_rules").OldBuilder(scenario) if has_old_rules(scenario) else Builder(),
+        builder_of(scenario),
     )
 
 
@@ -158,32 +159,6 @@ def _plan(scenario: Scenario, roles: Topology) -> NetworkPlan:
 TO_ITSELF = LinkConfig(Constant(1))
 
 
-class Builder:
-    """Makes the parts of a cluster. All runs of a scenario share one."""
-
-    network_type = Network
-    machine_type = Machine
-    injector_type = FaultInjector
-
-    def make_roster(self, cluster: "Cluster", prepared: PreparedScenario) -> Roster:
-        roster = Roster(prepared.topology.servers, cluster.scenario.horizon_us, prepared.params)
-        roster.clients = frozenset(prepared.topology.clients)
-        roster.has_own_roles = roster.restores_early = cluster.protocol.has_own_roles
-        return roster
-
-    def make_node(self, cluster: "Cluster", name: NodeId) -> Node | type[Node]:
-        scenario = cluster.scenario
-        if name in scenario.client_names:
-            return client_of(scenario, None, name, cluster.choices, prepare(scenario).client_config)
-        return cluster.protocol.make_server(scenario, name)
-
-    def make_disk(self, machine: Machine, model: DiskFaultModel) -> Disk:
-        return machine.use_disk(model)
-
-    def histories(self, cluster: "Cluster") -> dict[NodeId, LeaderHistory]:
-        return cluster.protocol.histories_of(cluster.leaders, cluster.roster)
-
-
 @old_attributes("fail", "heal", "crash", "restart", "pause", "resume", world="env")
 class Cluster:
     """A scenario's machines, links and faults, in their own SimPy environment.
@@ -226,13 +201,16 @@ class Cluster:
         )
         self.choices = choices
         trace.conversion = protocol.conversion
-        self.roster = builder.make_roster(self, prepared)
+        self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
+        self.roster.clients = frozenset(prepared.topology.clients)
+        self.roster.has_own_roles = protocol.has_own_roles
         program_hooks().prepare(self)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
+        create = partial(builder.make_node, self, prepared.client_config)
         for name in scenario.node_names:
-            self._add(name, partial(builder.make_node, self, name))
+            self._add(name, partial(create, name))
         self.processors = {
             name: self.machines[name].use_processor(*costs)
             for name, costs in prepared.costs.items()

@@ -1,25 +1,26 @@
 """Rules of the simulation that a release has corrected. A saved run keeps the rules that made it.
 
 A scenario key selects each old rule. Failures, tokens, traces and printed examples state the keys
-that can change their run. So a file that lacks such a key is older than the correction.
-
-Some releases did not state a key yet. Then the run is tried with the rules of each release.
+that can change their run. So a file that lacks such a key is older than the correction,
+and `compat.inferred_rules` determines its rules.
 """
 
-from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import suppress
-from itertools import combinations
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
-from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.overrides import fault_of
-from paxos_des.errors import ScenarioError
 from paxos_des.names import is_of_package
 from paxos_des.node.runtime.inbox import is_written
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
+from paxos_des.support.first_release import compat
+from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.support.reachable_code import code_of
+
+# They were released under this path.
+_MOVED = ("older_rules", "rules_of_file", "unsound_rules")
+__getattr__ = lazy_getattr(__name__, dict.fromkeys(_MOVED, "paxos_des.compat.inferred_rules"))
 
 
 class RunInput(NamedTuple):
@@ -114,20 +115,11 @@ def rules_to_save(run: RunInput, *, is_code: bool = False) -> dict[str, str]:
     return {one.key: getattr(run.scenario, one.key) for one in needed}
 
 
-def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
-    """Return the scenario of a file with each set of rules that may have made it, the latest first.
-
-    A file that says what it was made with is later than all rules that were not always saved.
-    """
-    old = {one.key: one.old for one in _unstated(run) if one.is_always_saved}
-    scenario = run.scenario.replace(**old) if old else run.scenario
-    older = () if has_made_with else older_rules(run._replace(scenario=scenario))
-    scenarios = [scenario, *older, *_with_other_groups_asked(scenario)]
-    # Most runs are the same by today's rules, which a fix has to meet.
-    for keys in (("progress_rules",), RULES_OF_CHECKS):
-        if today := {key: getattr(Scenario, key) for key in keys if key in old}:
-            scenarios = [*(one.replace(**today) for one in scenarios), *scenarios]
-    return scenarios
+def scenarios_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
+    """Return the scenarios that may have produced a saved run: just one if it states its rules."""
+    if unstated_rules(run) or has_unstated_groups(run.scenario):
+        return list(compat("inferred_rules").rules_of_file(run, has_made_with=has_made_with))
+    return [run.scenario]
 
 
 def old_rules_of_checks(stated: Collection[str]) -> dict[str, str]:
@@ -136,43 +128,16 @@ def old_rules_of_checks(stated: Collection[str]) -> dict[str, str]:
     return {key: old[key] for key in RULES_OF_CHECKS if key not in stated}
 
 
-def _with_other_groups_asked(scenario: Scenario) -> Iterator[Scenario]:
-    """Yield a scenario for each other choice of groups. If clients ask processes, each release had
-    its own rule for that choice. Only the digest tells which one a file has.
-    """
-    kinds = scenario.definition.kinds
-    is_declared = any(is_written(kind.on_request) for kind in kinds.values())
-    if is_declared or scenario.clients_ask != "auto" or not scenario.total_requests:
-        return
-    with_run = tuple(group for group, kind in kinds.items() if hasattr(kind, "run"))
-    others = [one for one in scenario.definition.groups_with_processes if one not in with_run]
-    for size in range(0 if with_run else 1, len(others) + 1):
-        for chosen in combinations(others, size):
-            if {*with_run, *chosen} != set(scenario.groups_asked):
-                with suppress(ScenarioError):  # `first_contact` may name another group
-                    yield scenario.replace(clients_ask=",".join(with_run + chosen))
+def has_unstated_groups(scenario: Scenario) -> bool:
+    """Return whether releases may disagree about which groups the clients contact."""
+    definition = scenario.definition
+    if scenario.clients_ask != "auto" or not scenario.total_requests:
+        return False
+    if len(definition.kinds) <= 1 and scenario.groups_asked:
+        return False
+    return not any(is_written(kind.on_request) for kind in definition.kinds.values())
 
 
-def older_rules(run: RunInput) -> Iterator[Scenario]:
-    """Yield the scenario with more and more old rules, for the keys that it does not state."""
-    scenario, unstated = run.scenario, _unstated(run)
-    for one in reversed(CORRECTIONS):
-        if one.key in scenario.given_keys and getattr(scenario, one.key) != one.old:
-            return  # a release with this correction also has the earlier ones
-        if one.is_tried and one in unstated:
-            yield (scenario := scenario.replace(**{one.key: one.old}))
-
-
-def unsound_rules(scenario: Scenario, check: str | None = None) -> dict[str, str]:
-    """Return the keys for whose old rules correct code may fail a check, or any, each with its
-    value for today.
-    """
-    old = (one for one in CORRECTIONS if not one.is_sound and getattr(scenario, one.key) == one.old)
-    if check is not None and not is_final_check(scenario, check):
-        old = (one for one in old if not one.is_safe)
-    return {one.key: getattr(Scenario, one.key) for one in old}
-
-
-def _unstated(run: RunInput) -> list[Correction]:
+def unstated_rules(run: RunInput) -> list[Correction]:
     given = run.scenario.given_keys
     return [one for one in CORRECTIONS if one.key not in given and one.applies(run)]

@@ -88,8 +88,8 @@ class OverriddenDeclarations(Declarations):
     hosted_packages = property(attrgetter("protocol.hosted_packages"))
 
 
-def old_node(cluster: Any, name: NodeId) -> Any:
-    return cluster.protocol.make_node(cluster, name)
+def old_node(protocol: Any, cluster: Any, name: NodeId) -> Any:
+    return protocol.make_node(cluster, name)
 
 
 def old_histories(cluster: Any) -> Any:

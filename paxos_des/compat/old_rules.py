@@ -3,16 +3,19 @@
 Each old rule is a subclass of today's part. The keys are independent, so any may be combined.
 """
 
+from dataclasses import replace
 from functools import cache, partial
 from typing import Any, TypeVar, cast
 
-from paxos_des.cluster.cluster import Builder, Cluster, PreparedScenario
+from paxos_des.cluster.builder import Builder, ClusterParts
 from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.compat.old_choices import NETWORKS, UnreliableDisk
 from paxos_des.compat.old_inboxes import opens_inbox
 from paxos_des.names import NodeId
 from paxos_des.node import Node
-from paxos_des.node.runtime.roster import Roster
+from paxos_des.node.runtime.client import ClientConfig
+from paxos_des.node.storage import KEPT_WRITES
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.disk import Disk, DiskFaultModel
@@ -31,7 +34,7 @@ def with_rule(kind: type[T], rule: type[T]) -> type[T]:
 
 @cache
 def _subclass(*bases: type) -> type:
-    return type(bases[-1].__name__, bases, {})
+    return type(bases[-1].__name__, bases, {"__slots__": ()})
 
 
 class _OverlappingCrashes(FaultInjector):
@@ -50,20 +53,35 @@ class _OverlappingCrashes(FaultInjector):
 class _SameSeeds(Machine):
     """`default_random = "same"`: in the default schedule, all nodes draw the same numbers."""
 
+    __slots__ = ()  # `break_cycles` changes the class, which requires the same layout
+
     def random_seed(self) -> int | str:
         self.has_drawn = True
         return self.choices.random_seed(self.name, self._lives)
 
 
 class _GuessingProcesses(Processes):
-    def _needs_inbox(self, function: str, /) -> bool:
-        return super()._needs_inbox(function) and opens_inbox(type(self._machine.node), function)
+    def _create_process(self, steps: Any, name: str) -> None:  # noqa: ANN401 - as in the base class
+        node, runtime = self._machine.node, self._machine.runtime
+        is_undecided = runtime.inbox is None and runtime.lacks_handler
+        if is_undecided and opens_inbox(type(node), steps.__name__):
+            runtime.open_inbox()
+        self._add(name, self._run(node, steps, name))
 
 
 class _GuessedInboxes(Machine):
-    """`inbox_rules = "v1"`."""
+    """`inbox_rules = "v1"`: the node's source decides whether early messages are kept."""
 
+    __slots__ = ()
     processes_type = _GuessingProcesses
+
+
+def _with_old_bug(protocol: ProtocolDefinition, scenario: Scenario) -> ProtocolDefinition:
+    """`mutant_rules = "v1"`: return the protocol that creates the servers."""
+    if scenario.mutant_rules == "v1" and protocol.has_corrected_bug(scenario):
+        # Without a `bug`, the mutant's roles run even if the settings do not suit them.
+        protocol = replace(compat("old_mutants").with_second_bug(protocol), bug="")
+    return protocol
 
 
 class OldBuilder(Builder):
@@ -80,18 +98,25 @@ class OldBuilder(Builder):
         if scenario.inbox_rules == "v1":
             self.machine_type = with_rule(self.machine_type, _GuessedInboxes)
 
-    def make_roster(self, cluster: Cluster, prepared: PreparedScenario) -> Roster:
-        roster = super().make_roster(cluster, prepared)
-        roster.restores_early &= cluster.scenario.role_rules != "v1"
-        return roster
-
-    def make_node(self, cluster: Cluster, name: NodeId) -> Node | type[Node]:
-        create = partial(super().make_node, cluster)
-        if self._has_hooks and name not in cluster.scenario.client_names:
-            create = partial(compat("old_hooks").old_node, cluster)
-        if cluster.scenario.progress_rules == "v1":
+    def make_node(
+        self, cluster: ClusterParts, clients: ClientConfig, name: NodeId
+    ) -> Node | type[Node]:
+        scenario = cluster.scenario
+        if scenario.role_rules == "v1" and KEPT_WRITES.get():
+            KEPT_WRITES.set(())  # a role's storage is empty in `__init__`
+        protocol = _with_old_bug(cluster.protocol, scenario)
+        if name in scenario.client_names:
+            create = partial(super().make_node, cluster, clients)
+        elif self._has_hooks:
+            create = partial(compat("old_hooks").old_node, protocol, cluster)
+        else:
+            create = partial(protocol.make_server, scenario)
+        if scenario.progress_rules == "v1":
             create = partial(compat("old_progress").create_with_old_rules, create)
         return create(name)
+
+    def unused_classes(self, scenario: Scenario) -> tuple[str, ...]:
+        return _with_old_bug(scenario.definition, scenario).unused_classes(scenario)
 
     def make_disk(self, machine: Machine, model: DiskFaultModel) -> Disk:
         disk, faults = super().make_disk(machine, model), self._disk_faults
@@ -100,7 +125,7 @@ class OldBuilder(Builder):
             return UnreliableDisk.install(machine.stable_storage, model, faults)
         return disk
 
-    def histories(self, cluster: Cluster) -> dict[NodeId, LeaderHistory]:
+    def histories(self, cluster: ClusterParts) -> dict[NodeId, LeaderHistory]:
         if self._has_hooks:
             return dict(compat("old_hooks").old_histories(cluster))
         return super().histories(cluster)

@@ -79,23 +79,6 @@ def has_old_hooks(protocol: OldHooks) -> bool:
     return any(not OLD_HOOKS.isdisjoint(vars(one)) for one in holders if one is not OldHooks)
 
 
-def has_old_rules(scenario: Any) -> bool:  # noqa: ANN401 - a `Scenario`, of a higher layer
-    """Return whether the cluster of a scenario needs `compat.old_rules`."""
-    it, disks = scenario, scenario.disk_faults
-    return (
-        "v1" in (it.crash_rules, it.inbox_rules, it.progress_rules, it.role_rules)
-        or it.default_random == "same"
-        or it.transport not in ("datagram", "ordered")
-        or any((disks.corrupt, disks.fsync_fails, disks.misdirected))
-        or has_old_hooks(it.definition)
-    )
-
-
-def has_old_checks(scenario: Any) -> bool:  # noqa: ANN401 - as above
-    """Return whether the checks of a run of Paxos need `compat.old_suites`."""
-    return "v1" in (scenario.role_rules, scenario.record_rules, scenario.mutant_rules)
-
-
 def old_names(module: str, *names: str) -> Callable[[str], Any]:
     """Return a `__getattr__` for a module that had these names."""
 

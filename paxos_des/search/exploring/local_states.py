@@ -113,7 +113,7 @@ class LocalStates:
         roster = self._cluster.roster
         new = Roster(roster.names, roster.horizon_us, roster.params)
         new.links, new.may_have_logs = roster.links, roster.may_have_logs
-        new.restores_early, new.has_own_roles = roster.restores_early, roster.has_own_roles
+        new.has_own_roles = roster.has_own_roles
         return new
 
     def unseen(self) -> Iterator[str]:
