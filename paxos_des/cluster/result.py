@@ -47,8 +47,8 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     client: NodeId  # the client's name
     sequence: int  # the number of the request at this client
     operation: Any  # what the client asks for
-    slot: Slot | None = None  # with `ok` in Paxos: its slot, except for a read under a lease
-    result: Any = None  # with `ok`: the operation's result
+    slot: Slot | None = None  # the slot that a Paxos response names; None for a lease read
+    result: Any = None  # the operation's result, if this is a response
 
 
 class RunTrace:
@@ -111,11 +111,11 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """What the nemesis did in a run."""
+    """What the nemesis (the random fault injector) did in a run."""
 
     bounded: bool  # whether it injected only faults under which the protocol must make progress
     kinds: tuple[str, ...]
-    """The enabled kinds of fault."""
+    """The configured kinds of fault. A run of a custom protocol uses only some of them."""
     happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
     refused: dict[NodeId, str]
     """Nodes that refused to recover after a restart, each with what its disk had lost."""

@@ -185,7 +185,7 @@ class StoredLog(list[Any]):
 class Storage(StoredMap):
     """A persistent dict with string keys, which survives crashes. Each change is one write.
 
-    Stored values must not be mutated.
+    After changing a stored value in place, assign it again, or the change is not written.
     """
 
     __slots__ = ()

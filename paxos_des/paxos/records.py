@@ -24,7 +24,7 @@ class Promised(
 
 
 class Voted(msgspec.Struct, frozen=True, gc=False, tag_field="type", tag=True):
-    """An acceptor's vote."""
+    """A vote, as an acceptor stores it on disk."""
 
     IDENTITY: ClassVar = ("ballot",)
 

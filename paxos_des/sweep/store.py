@@ -103,8 +103,8 @@ class ResultStore:
 
 
 def load_table(path: str | Path) -> pd.DataFrame:
-    """Load a Parquet table in the form that `sweep` returns, so that `to_csv` writes every latency.
-    With `pandas.read_parquet`, arrays of over 1,000 values would be cut to six.
+    """Load the Parquet table that a sweep saved. Prefer this to `pandas.read_parquet`, after which
+    `to_csv` would abbreviate arrays of over 1,000 latencies.
 
     Raises
     ------

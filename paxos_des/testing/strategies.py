@@ -84,17 +84,17 @@ def runs(
     checks: Collection[str] = CHECKS,
     **keys: object,
 ) -> st.SearchStrategy[Run]:
-    """Return a strategy for runs of a fixed or generated scenario: `@given(runs(scenarios()))`.
+    """Return a Hypothesis strategy that generates simulated runs: `@given(runs(scenarios()))`.
+
+    For each example, it briefly fuzzes the scenario, and gives your test a failing run if it finds
+    one, or else a random run. `runs(acceptors=3)` is short for `runs(scenarios(acceptors=3))`.
 
     A run continues past violations until two leaders learn different values or a node raises an
     exception. Such an exception fails the test, unless the test reads `verdict`, `violations` or
-    `first_violation`.
+    `first_violation`. `checks` works as in `simulate`.
 
-    `runs(**keys)` is short for `runs(scenarios(**keys))`. For compatibility, `runs()` with no
-    arguments generates version 0.1.0's test cases instead of `Run` objects.
-
-    Each example comes from a short `fuzz`-like search: a failing run if one is found, and otherwise
-    a random run. `checks` works as in `simulate`.
+    For compatibility, `runs()` with no arguments generates version 0.1.0's test cases instead of
+    `Run` objects.
     """
     checks = names_of_checks(checks)
     if (scenario is None and not keys and checks == CHECKS) or "max_interventions" in keys:

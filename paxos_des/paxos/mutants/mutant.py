@@ -70,33 +70,50 @@ _HAVE_DEADLINES = ("liveness", "learned-in-time")
 """Checks that only a run with simulated time can violate."""
 
 MUTANTS: dict[str, "Mutant"] = {}
-"""All mutants by name, ordered by group."""
+"""A dict of all built-in bugs (*mutants*) by name, ordered by group."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mutant:
-    """A built-in bug: a deliberately broken Paxos, with a scenario that exposes it."""
+    """A built-in bug: a deliberately broken Paxos, with a scenario that exposes it.
+
+    Attributes
+    ----------
+    name
+        Name of the mutant and of its protocol.
+    summary
+        What is wrong, in one line.
+    description
+        How the bug happens in real systems, in two sentences.
+    source
+        Where it was published, or "common mistake".
+    group
+        Its heading in the list of `paxos-des mutants`.
+    replacement
+        The class or function that contains the bug.
+    protocol
+        The correct protocol with this bug.
+    check
+        The check that has to find the bug. Others may find it earlier.
+    preset
+        The shipped scenario from which `scenario` is made.
+    scenario_changes
+        The keys that differ from the preset.
+    random_delays_only
+        Why `pct` cannot find this bug and timed runs are needed, or None.
+    """
 
     name: str
-    """Name of the mutant and of its protocol."""
     summary: str
-    """What is wrong, in one line."""
     description: str
-    """How the bug happens in real systems, in two sentences."""
     source: str
-    """Where it was published, or "common mistake"."""
-    group: Group  # its heading in the list of `paxos-des mutants`
+    group: Group
     replacement: Callable[..., Any]
-    """The class or function that contains the bug."""
     protocol: Paxos
-    """The correct protocol with this bug."""
     check: str
-    """The check that has to find the bug. Others may find it earlier."""
-    preset: str = "duel"  # the shipped scenario from which `scenario` is made
+    preset: str = "duel"
     scenario_changes: Mapping[str, object] = field(default_factory=dict)
-    """The keys that differ from the preset."""
     random_delays_only: str | None = None
-    """Why `pct` cannot find this bug and timed runs are needed, or None."""
 
     @property
     def scenario(self) -> Scenario:  # the scenario in which the bug shows

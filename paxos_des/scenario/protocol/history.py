@@ -27,7 +27,7 @@ def extend_history_hash(chain: str, value: Value) -> str:
 
 
 FORGOTTEN: Literal["forgotten"] = "forgotten"
-"""Stands for a learned value that was truncated, because a snapshot contains its effect."""
+"""The placeholder in `Run.leader_histories` for a value that log compaction has deleted."""
 Content = Value | Literal["forgotten"] | None
 
 

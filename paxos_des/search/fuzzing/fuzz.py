@@ -114,7 +114,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     on_interrupt: Callable[[FuzzReport], object] = bool,
     **keys: object,
 ) -> FuzzReport:
-    """Try a schedule for each seed, shrink the failures, and report each bug once.
+    """Search for bugs: simulate one run per seed, shrink the failures, and report each bug once.
 
     Parameters
     ----------

@@ -51,7 +51,9 @@ class SweepFigure(Figure):
 
 
 def new_figure(rows: int = 1, height_in: float = HEIGHT_IN) -> tuple[Figure, Any]:
-    """Return a column-width figure and its axes: one, or an array of `rows` sharing the x-axis."""
+    """Return a Matplotlib figure that fits one column of a paper, and its axes. With several
+    `rows`, the axes are an array and share their x-axis.
+    """
     with mpl.rc_context(STYLE):
         figure = SweepFigure(figsize=(WIDTH_IN, height_in * rows))
         return figure, figure.subplots(rows, sharex=True)

@@ -65,7 +65,7 @@ class Client2009(Node):
 
 
 def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
-    """Return the 2009 program with the selected `BUGS`. With none, it is safe.
+    """Return the `paxos-2009` protocol with only the selected `BUGS`. With none, it is safe.
 
     To `register` the result, pass a `name`, because the default is taken. An unknown bug is an
     InputError.
@@ -91,8 +91,8 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
 
 
 def with_bugs(*bugs: str) -> Paxos:
-    """Like `program_2009`, but name the unregistered protocol after its bugs. For more than a few
-    bugs that name is too long, so use `program_2009`.
+    """Like `program_2009`, but build the protocol's name from the names of its bugs. This works for
+    only a few bugs, because the name gets too long.
     """
     chosen = _checked(bugs)
     name = "-and-".join(("paxos-2009-with", *chosen)) if chosen else "paxos-2009-correct"
