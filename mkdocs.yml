@@ -35,7 +35,6 @@ nav:
       - Liveness: liveness.md
       - Scenarios and fault injection: scenarios-and-faults.md
       - Test a library: libraries.md
-      - The built-in Paxos and its bugs: built-in-paxos.md
       - Modify Paxos: variants.md
       - Write a protocol in SimPy: simpy.md
       - Fuzzing: fuzzing.md

@@ -92,7 +92,7 @@ def gallery() -> str:
 
 _INTRODUCTION = """# Bug gallery
 
-Each [built-in bug](built-in-paxos.md) comes with a saved counterexample.
+Each [built-in bug](variants.md#built-in-bugs) comes with a saved counterexample.
 `paxos-des show NAME --html bug.html` writes an [HTML report](run-pages.md) that explains it step by
 step. On the website built by `make docs`, each name links to its report.
 
