@@ -1,4 +1,4 @@
-"""The faults that the tests of a Paxos lab need. The recipes have those tests themselves."""
+"""The faults that the tests of a Paxos lab need. Those tests are in `experiments/course_lab`."""
 
 import warnings
 from typing import NamedTuple
