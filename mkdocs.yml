@@ -77,7 +77,6 @@ nav:
       - Limits and alternatives: limits.md
       - Performance: performance.md
       - Formats and compatibility: formats.md
-      - Upgrade from version 0.1.0: version-0.1.md
       - Architecture: architecture.md
       - Changelog: CHANGELOG.md
       - Contributing: CONTRIBUTING.md
