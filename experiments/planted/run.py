@@ -2,6 +2,17 @@
 
 python -m experiments.planted.run --seed 1 --list not-found
 python -m experiments.planted.run raft.on_message.12 --seconds 60
+
+To evaluate a change to the search:
+
+1. List the mistakes that are not found, and read them. Decide which of them can do harm.
+2. Try such a mistake by its name, with more time. `--write DIR` saves it as a file for `paxos-des`.
+3. Change the search.
+4. Compare the old and the new search with a `--seed` that you have not used before. Keep the change
+   only if it wins there.
+
+The seed selects both the sample and its search seeds. Samples can overlap, so exclude any mistakes
+you tuned on from the comparison.
 """
 
 import argparse
