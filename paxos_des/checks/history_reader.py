@@ -219,7 +219,7 @@ def read_history(
     initial
         The initial value, in JSON or EDN.
     timed_out
-        With "ended", an operation takes effect before its `info`, or never.
+        With "ended", an operation must take effect before it times out, or never.
     per_key
         Declares that your model's keys are independent, so each is checked separately.
     """

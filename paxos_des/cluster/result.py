@@ -116,7 +116,7 @@ class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
     bounded: bool  # whether it injected only faults under which the protocol must make progress
     kinds: tuple[str, ...]
     """The configured kinds of fault. A run of a custom protocol uses only some of them."""
-    happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
+    happened: dict[str, int]  # the number of faults of each kind, and of each named partition
     refused: dict[NodeId, str]
     """Nodes that refused to recover after a restart, each with what its disk had lost."""
     from_schedule: dict[str, int] = {}  # like `happened`, for the faults that a schedule has added

@@ -1,4 +1,9 @@
-"""The key `protocol`. A file alone, such as `mine.py`, names its protocol if it has only one."""
+"""The key `protocol`. A file alone, such as `mine.py`, names its protocol if it has only one.
+
+A file name is enough if the file defines only one node class, or one subclass each of `Acceptor`
+and `Leader`. A base class is not counted if it is abstract, has no handlers, or has a name starting
+with `_`.
+"""
 
 from inspect import isabstract
 from types import ModuleType

@@ -3,6 +3,16 @@
 
 The source tells where a result is dropped. Only the run tells what is called there. Watching
 makes a run slower, up to four times on Python 3.11. So few runs are watched: see `Extent`.
+
+A missing `yield` is detected even if the call goes through a helper, a dispatch table or `getattr`.
+It is missed if the result is stored in an attribute or passed to a function, or if the module is
+first imported inside a function. On Python 3.11, a discarded generator is detected only if the call
+is a whole statement, and Python itself warns about coroutines.
+
+`run` and `simulate` watch the whole run if the code discards a direct call, such as
+`self.sleep(5)`. Otherwise, they watch the first 1,000 sends, timers and writes across a scenario's
+runs. `fuzz`, `sweep` and Hypothesis watch their first run by the same rule. A counterexample rerun
+by `replay` or `Run.violations` is watched throughout.
 """
 
 import builtins

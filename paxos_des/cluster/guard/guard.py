@@ -2,6 +2,12 @@
 
 A protocol that exceeds a limit is ended by a RunawayError. The guard catches it, adds it to the
 trace like any exception of a node, and stops the run.
+
+`handler_cpu_limit` excludes time spent in a debugger, and is five times higher under a line tracer
+such as coverage.py. On macOS and Windows, other threads' CPU time is included.
+
+A run stopped by `event_limit` replays exactly. An infinite loop that sends messages too slowly to
+hit that limit is stopped by CPU time instead, so its digest differs each time.
 """
 
 import sys

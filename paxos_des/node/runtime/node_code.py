@@ -1,6 +1,30 @@
 """Reads from the code of a class which members its nodes use, and whether they take requests.
 
 It runs none of that code. So it also counts a path that no run takes.
+
+Unless `clients_ask` is set, the first of these rules that matches any group selects the groups that
+clients contact:
+
+- The group defines `on_request`.
+- It defines `run`, or has a process that mentions `Request` and can receive one. `receive(Vote)`
+  cannot; `receive()` can, as can a call with unknown arguments.
+- It has a process that can receive a `Request`, and calls `reply` or `redirect`.
+- It starts a process, and the user has set `requests`.
+
+When looking for nodes that receive requests, the simulator ignores a `receive` in an unused method.
+A method counts as used if it is a handler, or your code could call it by name or through `getattr`.
+An overridden method must be called through `super()` or its class.
+
+To detect name collisions, the simulator must guess whether the `x` in `x.eventually` is your node.
+It assumes so if the variable is called `self` or `node`, or if nothing else in your code has that
+attribute. The exceptions are:
+
+- For `begins_recovery` and `reached`, any variable is taken to be the node.
+- For a generator or coroutine named `run`, only `self` and `node` are.
+- A helper object's `self` is never taken to be the node.
+
+Because the analysis relies on names, moving code or renaming a variable can change a verdict.
+Warnings about `eventually` and `must_reach` give the line responsible.
 """
 
 import builtins

@@ -3,6 +3,21 @@
 A subclass of a role of Paxos may have a helper that is named `run` or `on_request`. An old class
 may have data that is named `eventually`. Such a member is the class's own if its nodes use it.
 Only the code tells that. Where it leaves a doubt, the answer is the one that tests more.
+
+The rules for each name are:
+
+- If a method may call the functions in `eventually`, they may be callbacks, so they are not
+  checked, with a warning. If the code reads `eventually` in any other way, that applies only if
+  none of the functions has an `assert` or a `raise`.
+- If the code sets `self.invariants`, `self.eventually` or `self.model`, and may call their
+  functions, they are not checked, with a warning. If only an unused method would call them, the
+  verdict is unknown.
+- If it reads `must_reach` and does not call `reached`, no marks are required, with a warning.
+- If a Paxos role calls its own `run` or `on_request`, that method is a helper. `on_request` remains
+  the handler if it is the only way the class gets requests, and the class passes them to
+  `super().on_request`.
+- If it calls `begins_recovery`, recovering nodes count towards the fault bound from the start,
+  including in shrunk counterexamples.
 """
 
 from collections.abc import Callable, Mapping

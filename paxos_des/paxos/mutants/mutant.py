@@ -133,7 +133,7 @@ def register_mutant(
     protocol: Paxos | None = None,
     **details: Any,  # noqa: ANN401 - of a `Mutant`
 ) -> Callable[[_Replacement], _Replacement]:
-    """Return a decorator for the class or function that contains the bug.
+    """Return a decorator that registers a buggy class or function as a mutant.
 
     The decorated object's docstring supplies the mutant's summary (first paragraph) and description
     (second). `details` are attributes of the `Mutant`: `check`, `group`, `source`, and others.
