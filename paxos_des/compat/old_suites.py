@@ -8,7 +8,7 @@ from paxos_des.paxos.checks.acceptor_disk import AcceptorDisk
 from paxos_des.paxos.checks.ballot_history import BallotHistory
 from paxos_des.paxos.checks.counting import Senders
 from paxos_des.paxos.checks.own_durability import PlainDurability
-from paxos_des.paxos.checks.own_roles import KeptPromises
+from paxos_des.paxos.checks.own_roles import KeptPromises, OwnRolesSuite
 from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.multi_paxos import Paxos
 from paxos_des.paxos.records import Voted
@@ -24,7 +24,7 @@ def with_old_checks(
     if scenario.role_rules == "v1" and context.has_own_roles:
         kind = OldRolesSuite
     if scenario.record_rules == "v1":
-        kind = with_rule(kind, _OldRecords)
+        kind = with_rule(_OldRoleRecords if kind is OwnRolesSuite else kind, _OldRecords)
     if scenario.mutant_rules == "v1" and protocol.has_corrected_bug(scenario):
         kind = with_rule(kind, _NumberedSenders)
     return kind
@@ -59,18 +59,26 @@ class _Durability(PlainDurability):
 
 
 class _OldRecords(CheckSuite):
-    promises_type = _Promises
-    durability_type = _Durability
+    """`record_rules = "v1"`, for the history that the safety checks of any suite read."""
 
     def _make_history(self, context: CheckContext) -> BallotHistory:
         history = super()._make_history(context)
         history.disks.default_factory = _Disk
         return history
 
+
+class _OldRoleRecords(OwnRolesSuite):
+    """`record_rules = "v1"`, for custom roles. Responses are checked against applied slots."""
+
+    promises_type = _Promises
+    durability_type = _Durability
+
     def _make_exactly_once(self, context: CheckContext) -> Check | None:
-        return CheckSuite._make_exactly_once(self, context)  # not that of `OwnRolesSuite`
+        return CheckSuite._make_exactly_once(self, context)
 
 
 class _NumberedSenders(CheckSuite):
+    """`mutant_rules = "v1"`: a numbered answer does not count for the acceptor that sent it."""
+
     def _senders(self) -> Senders:
         return tuple
