@@ -8,7 +8,7 @@ from docs import reference, run_pages
 
 FOLDER = Path(__file__).parent
 NOTICE = "<!-- Made from the code by `make reference`. Do not edit. -->"
-INSIDE = {"reference/strategies.md": "reference/fuzzing.md", "reference/old-rules.md": "formats.md"}
+INSIDE = {"reference/strategies.md": "reference/fuzzing.md"}
 """Tables that have no page of their own. Each replaces the table below `NOTICE` in that page."""
 
 

@@ -147,16 +147,17 @@ def test_the_scenario_keys_begin_with_acceptors_and_quorums() -> None:
 
 def test_each_key_is_described_once_and_those_of_old_rules_with_the_formats() -> None:
     current = [key for key, _ in _described_keys("reference/scenario-keys.md")]
-    old = [key for key, _ in _described_keys("formats.md")]
+    old = [one.key for one in CORRECTIONS]
 
-    assert old == [one.key for one in CORRECTIONS]
+    assert [key for key in old if f"`{key}`" not in DOCS["formats.md"]] == []
     assert sorted(current + old) == sorted(key.removesuffix("_us") for key in FIELDS), (
         "list each key in KEY_GROUPS of cli/key_help.py, and run `make reference`"
     )
 
 
 def test_the_row_of_a_key_names_each_word_that_it_takes() -> None:
-    rows = dict(_described_keys("reference/scenario-keys.md") + _described_keys("formats.md"))
+    rows = dict(_described_keys("reference/scenario-keys.md"))
+    rows |= {one.key: DOCS["formats.md"].partition("## Corrected rules")[2] for one in CORRECTIONS}
     words = [
         (key.removesuffix("_us"), word)
         for key, field in FIELDS.items()

@@ -2,7 +2,7 @@
 
 A scenario key selects each old rule. Failures, tokens, traces and printed examples state the keys
 that can change their run. So a file that lacks such a key is older than the correction,
-and `compat.inferred_rules` determines its rules.
+and `compat.inferred_rules` determines its rules. `scenario.keys` describes each old rule.
 """
 
 from collections.abc import Callable, Collection, Sequence

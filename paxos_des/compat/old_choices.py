@@ -1,4 +1,12 @@
-"""The orders that `ties` gave to simultaneous events, and the probabilities in `disk_faults`."""
+"""Scenario values that only files of version 0.1.0 need.
+
+With `transport = "first-come"`, datagrams and timers due in the same microsecond are handled in
+creation order. `"shuffled"` randomises their order.
+
+The `disk_faults` keys `corrupt`, `fsync_fails` and `misdirected` are, respectively, the
+probabilities that a crash corrupts a record, an fsync fails, and an fsync writes to the wrong
+location.
+"""
 
 from collections.abc import Mapping
 
