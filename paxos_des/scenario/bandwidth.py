@@ -1,4 +1,7 @@
-"""The key `bandwidth`: how much a link carries in a second."""
+"""The key `bandwidth`: how much a link carries in a second.
+
+Messages lost to `drop` consume bandwidth; duplicates and messages from a node to itself do not.
+"""
 
 import re
 from fractions import Fraction

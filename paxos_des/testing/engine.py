@@ -1,7 +1,7 @@
 """Everything that relies on the internals of Hypothesis. Nothing here imports it.
 
 A later version may lack any of these names. A test must then still pass or fail rightly, although
-it may be slower, less well shrunk, or lack its warnings.
+it may be slower, less well shrunk, lack its warnings, or ignore Hypothesis's `deadline`.
 """
 
 import sys

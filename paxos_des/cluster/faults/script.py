@@ -10,6 +10,9 @@ If a step has no `sends`, the handler still runs. `on` then affects everything i
 
 A cut or crash `after` a step drops only the handler's subsequent messages. `leave` cuts links only
 after the handler returns.
+
+With `nth = "every"`, a fault can cause the very step that triggers it. Such an endless loop is
+reported as an error in the scenario, not as a bug in the protocol.
 """
 
 from collections import Counter, defaultdict

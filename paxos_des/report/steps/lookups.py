@@ -2,6 +2,9 @@
 
 It knows names, plain attributes, items of built-in collections, `len`, `get`, and sums of integers.
 A property, a `__getattr__` or the factory of a `defaultdict` is never called.
+
+To avoid side effects, `show` never calls a value's `__repr__` or `__eq__` either. It calls only
+`__hash__`, on keys.
 """
 
 # ruff: noqa: ANN401 - data of any protocol

@@ -1,4 +1,8 @@
-"""Answers "who wrote this value?" and "what became of this message?" from the steps of a run."""
+"""Answers "who wrote this value?" and "what became of this message?" from the steps of a run.
+
+Changes to a large collection are traced back only 500 steps. An older change is shown as `last
+changed before #N`.
+"""
 
 from bisect import bisect_left
 from collections import defaultdict

@@ -1,6 +1,10 @@
 """Finds the round trips between cities in JSON.
 
 Every shape is turned into a table of tables: by sender and receiver, a time or a record with one.
+
+If a JSON file gives several statistics for a pair of regions, the mean is used, or failing that the
+median. `null` marks a missing value. Keys such as `"unit": "us"`, `rtt_us` and `one_way_ms` specify
+the unit, or that delays are one-way.
 """
 
 import re
