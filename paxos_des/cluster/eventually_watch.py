@@ -26,6 +26,7 @@ from paxos_des.errors import (
 from paxos_des.names import NodeId, invariant_name
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import Client
+from paxos_des.node.runtime.error_details import ErrorDetails, details_of
 from paxos_des.node.runtime.roster import Roster, further_arguments
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
@@ -82,7 +83,8 @@ class EventuallyWatch:
         self._planned_us = max(self._healed_us, failed_us, *ends_us)
         self._due_us = deadline_us
         self._held: set[Property] = set()
-        self._errors: dict[Property, tuple[str, tuple[str, ...]]] = {}  # at the deadline
+        # The last fields of an `ErrorEvent`, for each function that fails at the deadline.
+        self._errors: dict[Property, tuple[str, tuple[str, ...], ErrorDetails]] = {}
         self._outside: set[NodeId] = set()
         self._cores: list[Core] | None = None  # None: not known since the last fault
         self._wakes_us: set[int] = set()
@@ -230,7 +232,7 @@ class EventuallyWatch:
                 names = [node.name for node in nodes]
                 if left_out := [one for one in self._cluster.roster.names if one not in names]:
                     text += f", without {', '.join(left_out)}"
-                self._errors[function] = text, calls
+                self._errors[function] = text, calls, details_of(error, map(type, nodes))
             return False
         if found is not None:
             got = f"one that returns {short_repr(found)}"

@@ -29,7 +29,7 @@ from paxos_des.cluster.guard.dropped_calls import DroppedCall
 from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.cluster.instance_checks import InstanceChecks
-from paxos_des.errors import AT_END, InputError, mismatch
+from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.protocol.history import first_disagreement
@@ -305,7 +305,9 @@ class Simulation:
             machine = self.cluster.machines[name]
             if machine.is_up and machine.runtime.has_started:
                 with self.guarded():
-                    machine.handle(partial(roster.check_invariants, machine, left_out, AT_END))
+                    machine.handle(
+                        partial(roster.check_invariants, machine, left_out, is_at_end=True)
+                    )
                 return
 
     def _require_nodes(self) -> None:

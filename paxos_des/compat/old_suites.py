@@ -81,4 +81,4 @@ class _NumberedSenders(CheckSuite):
     """`mutant_rules = "v1"`: a numbered answer does not count for the acceptor that sent it."""
 
     def _senders(self) -> Senders:
-        return tuple
+        return lambda names, _: tuple(names)

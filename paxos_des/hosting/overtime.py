@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from paxos_des.errors import AT_END, RunawayError, describe_exception
 from paxos_des.hosting.system import System
 from paxos_des.hosting.threads.open_errors import follows_from
+from paxos_des.node.runtime.error_details import details_of
 from paxos_des.sim.events import ErrorEvent
 from paxos_des.support.own_errors import raise_unless_users
 
@@ -42,7 +43,10 @@ class Overtime:
             self._lost.clear()  # a reset may have ended the task that was about to ask
         for error in (self._lost or self._open)[:1]:
             handler, text, calls = describe_exception(error, (system.kind,))
-            system.machine.record(ErrorEvent, ("no-exceptions", handler, text + AT_END, calls))
+            details = details_of(error, (system.kind,), is_at_end=True)
+            system.machine.record(
+                ErrorEvent, ("no-exceptions", handler, text + AT_END, calls, details)
+            )
 
     def _reset_connections(self) -> None:
         for peer in self._program.peers:

@@ -18,6 +18,7 @@ import msgspec
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.node import Write
+from paxos_des.node.runtime.error_details import ErrorDetails
 from paxos_des.node.runtime.messages import Message
 from paxos_des.node.values.classes import FunctionsByClass
 from paxos_des.node.values.encoding import encodable, to_json, to_table
@@ -30,7 +31,7 @@ from paxos_des.sim.events import (
     TraceEvent,
     event_types,
 )
-from paxos_des.sim.trace_errors import FullTraceback, without_package_calls
+from paxos_des.sim.trace_errors import FullTraceback, without_details, without_package_calls
 
 TRACE_FORMAT = "paxos-des-trace"
 TRACE_VERSION = 2
@@ -59,8 +60,8 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     that define the protocol, if it is a user's. `own_model` is the verdict on linearizability if a
     function of the protocol judged it, and `eventually` has the verdicts of `Node.eventually`, and
     of checks that were not evaluated.
-    `made_with` has the versions of Python and of this package. For `tracebacks`, which are keyed by
-    the index of their event, see `trace_errors`.
+    `made_with` has the versions of Python and of this package. For `tracebacks` and `errors`, which
+    are keyed by the index of their event, see `trace_errors`.
     """
 
     format: str
@@ -75,6 +76,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     eventually: dict[str, str] = {}
     made_with: dict[str, str] = {}
     tracebacks: dict[int, FullTraceback] = {}
+    errors: dict[int, ErrorDetails] = {}
 
 
 class Trace:
@@ -100,6 +102,7 @@ class Trace:
         self.check_length: Callable[[int, int], object] = lambda _, __: None
         self.conversion: Conversion = "none"
         self.tracebacks: dict[int, FullTraceback] = {}  # for the header
+        self._details: dict[int, ErrorDetails] = {}  # likewise
         self._errors: list[ErrorEvent] = []  # in the block; most blocks need no search for them
         if self.is_recording:
             self.observers[ErrorEvent].append(self._errors.append)
@@ -174,7 +177,7 @@ class Trace:
         self.flush()
         if self.conversion == "all" and header.version < VERSION_WITH_CLASSES:
             header = msgspec.structs.replace(header, version=VERSION_WITH_CLASSES)
-        header = msgspec.structs.replace(header, tracebacks=self.tracebacks)
+        header = msgspec.structs.replace(header, tracebacks=self.tracebacks, errors=self._details)
         with path.open("wb") as file:
             file.write(self._encoder.encode(header) + b"\n")
             file.writelines(self._lines)
@@ -189,7 +192,8 @@ class Trace:
             self._errors.clear()
             for position, event in enumerate(self.block):
                 if type(event) is ErrorEvent:
-                    self.block[position] = without_package_calls(event, self.tracebacks)
+                    bare = without_details(event, self._details)
+                    self.block[position] = without_package_calls(bare, self.tracebacks)
         if self.conversion == "needed":
             self.block[:] = map(_needed_to_json, self.block)
         elif self.conversion != "none":

@@ -3,6 +3,7 @@
 An exception may pass through a built-in role. Those calls help the reader, but their lines and
 names change with each release. The line of an `ErrorEvent` therefore lists only the user's calls.
 The full traceback goes into the header, which the digest does not cover, and readers put it back.
+The same goes for the event's `details`.
 """
 
 from collections.abc import Mapping
@@ -11,6 +12,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.errors import PackageCall
+from paxos_des.node.runtime.error_details import ErrorDetails
 from paxos_des.sim.events import ErrorEvent
 
 TRACEBACKS_MAX = 100
@@ -35,6 +37,13 @@ def without_package_calls(event: ErrorEvent, tracebacks: dict[int, FullTraceback
     if isinstance(event.traceback[0], PackageCall) and not handler.startswith("on_"):
         handler = ""  # an internal function, such as a heartbeat process
     return msgspec.structs.replace(event, handler=handler, traceback=users_calls)
+
+
+def without_details(event: ErrorEvent, errors: dict[int, ErrorDetails]) -> ErrorEvent:
+    """Return an event without its details, and add them to `errors`."""
+    if event.details is not None and len(errors) < TRACEBACKS_MAX:
+        errors[event.index] = event.details
+    return msgspec.structs.replace(event, details=None)
 
 
 def with_package_calls(

@@ -8,7 +8,6 @@ from types import CodeType, FrameType
 from typing import Literal, NamedTuple
 
 from paxos_des.cluster.guard.frames import loop_line, users_frames
-from paxos_des.errors import describe_calls
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.code_caches import ON_CODE_CHANGE
@@ -74,8 +73,8 @@ class HandlerTimer:
 
     def sample(
         self, stack: Sequence[FrameType], cpu_s: float, actions: int, occasion: Occasion
-    ) -> tuple[str, tuple[str, ...]] | None:
-        """Return the name of the handler and the calls up to its loop, if it is over the limit."""
+    ) -> list[tuple[FrameType, int]] | None:
+        """Return the calls from the handler up to its loop, if it is over the limit."""
         passed_s, self._cpu_s = cpu_s - self._cpu_s, cpu_s
         acts, self._actions = actions != self._actions, actions
         self._common = [old for old, new in zip(self._common, stack, strict=False) if old is new]
@@ -99,7 +98,7 @@ class HandlerTimer:
 
     def _find_loop(
         self, frames: Sequence[FrameType], occasion: Occasion, *, only_known: bool
-    ) -> tuple[str, tuple[str, ...]] | None:
+    ) -> list[tuple[FrameType, int]] | None:
         places = [(frame.f_code, loop_line(frame)) for frame in frames]
         if only_known:
             depths = [
@@ -115,7 +114,7 @@ class HandlerTimer:
         code, line = places[depth]
         stack = [(frame, frame.f_lineno) for frame in frames[:depth]]
         stack.append((frames[depth], line or code.co_firstlineno))
-        return describe_calls(stack, self._scenario.definition.classes)
+        return stack
 
 
 def _is_excused(stack: Sequence[FrameType]) -> bool:

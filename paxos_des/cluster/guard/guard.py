@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from threading import get_ident
+from types import FrameType
 
 from paxos_des.cluster.cluster import Cluster, forbidden_calls
 from paxos_des.cluster.guard.dropped_calls import CallWatch
@@ -30,6 +31,7 @@ from paxos_des.cluster.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.cluster.guard.watchdog import WATCHDOG, raise_in
 from paxos_des.errors import RunawayError, describe_calls
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.error_details import ErrorDetails, innermost_line
 from paxos_des.program_hooks import program_hooks
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent
@@ -41,6 +43,8 @@ STALLED_S = 0.25
 """The CPU time of one event after which the stack of a hosted library is sampled."""
 _active: dict[int, "Guard"] = {}  # by thread
 _IS_QUIET = ContextVar("is_quiet", default=False)
+_Finding = tuple[NodeId, str, str, str, tuple[str, ...], ErrorDetails]
+"""The fields of an `ErrorEvent`, from its node on."""
 
 
 @contextmanager
@@ -67,7 +71,7 @@ class Guard:
         self._actions = 0
         self.hosts_library = cluster.protocol.declared.has_programs
         self._progress = (-1, -1), 0.0  # a moment of the run, and the CPU time when it was seen
-        self._finding: tuple[NodeId, str, str, tuple[str, ...]] | None = None
+        self._finding: _Finding | None = None
         self._unwinding: Unwinding | None = None
 
     def __enter__(self) -> None:
@@ -108,9 +112,7 @@ class Guard:
             return False
         if self._cluster.script is not None:
             self._cluster.script.refuse_own_storm()
-        node, handler, text, calls = finding
-        text = f"{RunawayError.__name__}: {text}"
-        trace.add(ErrorEvent, env.now, node, "no-exceptions", handler, text, calls)
+        trace.add(ErrorEvent, env.now, *finding)
         env.has_stopped = True
         return isinstance(error, RunawayError)
 
@@ -131,13 +133,20 @@ class Guard:
         if self._actions % COUNT_EVERY or not (storm := self._storms.find(self._actions)):
             return
         cluster = self._cluster
-        node, frames = active_node(cluster.env), users_frames(handler_stack(sys._getframe()))
+        frames = users_frames(handler_stack(sys._getframe()))
         more = 10 * cluster.scenario.event_limit
         text = f"{storm}; if that is intended, set event_limit={more}"
-        stack = ((frame, frame.f_lineno) for frame in frames)
-        handler, calls = describe_calls(stack, cluster.scenario.definition.classes)
-        self._finding = node, handler, text, calls
+        stack = [(frame, frame.f_lineno) for frame in frames]
+        self._finding = self._describe("event_limit", text, stack)
         raise _UncatchableError
+
+    def _describe(self, limit: str, text: str, stack: list[tuple[FrameType, int]]) -> _Finding:
+        """Return the finding for the active node, which has exceeded the key `limit`."""
+        classes, exception = self._cluster.scenario.definition.classes, RunawayError.__name__
+        handler, calls = describe_calls(stack, classes)
+        details = ErrorDetails(exception, innermost_line(stack, classes), runaway=limit)
+        node = active_node(self._cluster.env)
+        return node, "no-exceptions", handler, f"{exception}: {text}", calls, details
 
     def _occasion(self) -> Occasion:
         cluster, node = self._cluster, active_node(self._cluster.env)
@@ -165,11 +174,12 @@ class Guard:
                 f"does not return within {format_duration(limit_us)} of CPU time; if it needs "
                 f"longer, set handler_cpu_limit={max(1, limit_us // 100_000)}s"
             )
+            finding = self._describe("handler_cpu_limit", text, found)
             # The thread may have gone on meanwhile. Half an event would damage the trace.
             now = handler_stack(sys._current_frames()[self._thread])
             if now[:1] != stack[:1] or is_adding_event(now[timer.depth :]):
                 return True
-            self._finding = self._finding or (active_node(cluster.env), found[0], text, found[1])
+            self._finding = self._finding or finding
             self._timer = None
             raise_in(self._thread, _UncatchableError)
         return timer.is_suspicious

@@ -5,6 +5,7 @@ from typing import Annotated, Any
 import msgspec
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.error_details import ErrorDetails
 
 
 class TraceEvent(
@@ -71,6 +72,7 @@ class ErrorEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="err
     handler: str
     error: str
     traceback: tuple[str, ...] = ()
+    details: ErrorDetails | None = None  # not in its line: see `sim.trace_errors`
 
 
 class ApplyEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="apply"):

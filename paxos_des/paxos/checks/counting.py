@@ -1,23 +1,35 @@
 """Whom a leader has counted, and whom it needs, in words."""
 
-import re
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import product
 from typing import Literal
 
 from paxos_des.names import NodeId
 from paxos_des.paxos.checks.quorum_rule import QuorumRule
 from paxos_des.sim.link_words import join_names
 
-Senders = Callable[[Iterable[NodeId]], tuple[NodeId, ...]]
-_NUMBERED = re.compile(r", (promise|vote) \d+$")
+Senders = Callable[[Sequence[NodeId], Collection[NodeId]], tuple[NodeId, ...]]
 
 
-def counted_acceptors(names: Iterable[NodeId]) -> tuple[NodeId, ...]:
-    """Return the sender of each answer that was counted. The mutants that count an acceptor twice
-    number its answers, as in `acceptor-1, vote 0`, and digests cover these names.
+def numbered_response(acceptor: NodeId, kind: str, number: int) -> NodeId:
+    """Return the name under which a mutant counts a "promise" or a "vote", so that it can count an
+    acceptor twice. `number` is how many it has counted before. Digests cover these names.
     """
-    return tuple([_NUMBERED.sub("", name) if "," in name else name for name in names])
+    return f"{acceptor}, {kind} {number}"
+
+
+def counted_acceptors(names: Sequence[NodeId], acceptors: Collection[NodeId]) -> tuple[NodeId, ...]:
+    """Return the counted names, with each `numbered_response` replaced by its acceptor."""
+    for name in names:
+        if name not in acceptors:
+            break
+    else:
+        return tuple(names)
+    senders = {}
+    for acceptor, kind, number in product(acceptors, ("promise", "vote"), range(len(names))):
+        senders[numbered_response(acceptor, kind, number)] = acceptor
+    return tuple(map(senders.get, names, names))
 
 
 def describe_counted(counted: Iterable[NodeId]) -> str:

@@ -48,7 +48,7 @@ class LearnedIsChosen(Check):
         if entry.slot < self._watermark.slot:
             return
         acceptors, quorums = self._configurations.at(entry.slot)
-        counted = self._senders(entry.votes)
+        counted = self._senders(entry.votes, acceptors)
         if counted and not quorums.is_phase2(acceptors & set(counted)):
             self._violate(entry, counted, f"needs {describe_quorum(acceptors, quorums, 2)}")
         elif not self._votes.is_chosen(entry.slot, entry.value):

@@ -92,7 +92,7 @@ class Proposals(Check):
                 proposal = self._evidence.number_of("value", slot, as_ballot(ballot))
                 self.violate(entry.time_us, message, proposal, entry.index)
             return
-        phase.quorum, phase.end = self._senders(entry.promises), entry.index
+        phase.quorum, phase.end = self._senders(entry.promises, phase.promises), entry.index
         if missing := [name for name in phase.quorum if name not in phase.promises]:
             where = f"all slots from {entry.from_slot or 0} on" if slot is None else f"slot {slot}"
             message = (

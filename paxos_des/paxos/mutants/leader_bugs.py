@@ -6,6 +6,7 @@ import msgspec
 
 from paxos_des.names import NodeId, index_of
 from paxos_des.paxos.basic_proposer import BasicProposer, Proposal, SlotPhase1, SlotPhase2
+from paxos_des.paxos.checks.counting import numbered_response
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Accept, LeaderMessage, Nack, Promise, Reply
@@ -81,7 +82,7 @@ class CountsPromises(BasicProposer):
     def on_promise(self, sender: NodeId, promise: Promise) -> None:
         proposal = None if promise.slot is None else self.in_flight.get(promise.slot)
         if proposal is not None and isinstance(proposal.phase, SlotPhase1):
-            sender = f"{sender}, promise {len(proposal.phase.promises)}"
+            sender = numbered_response(sender, "promise", len(proposal.phase.promises))
         super().on_promise(sender, promise)
 
 

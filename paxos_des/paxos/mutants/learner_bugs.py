@@ -9,6 +9,7 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import commands_in
 from paxos_des.node.runtime.events import ApplyEvent
 from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.checks.counting import numbered_response
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.learner import Learned, Learner
 from paxos_des.paxos.messages import Accept, Accepted, CatchUp, LeaderMessage
@@ -110,7 +111,7 @@ class CountsVotes(Learner):
 
     def on_vote(self, source: NodeId, slot: Slot, ballot: Ballot, value: Value) -> Learned | None:
         number = len(self.voters(slot, ballot))
-        return super().on_vote(f"{source}, vote {number}", slot, ballot, value)
+        return super().on_vote(numbered_response(source, "vote", number), slot, ballot, value)
 
 
 class CumulativeLeader(Leader):

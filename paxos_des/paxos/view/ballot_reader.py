@@ -177,7 +177,7 @@ class BallotReader(Reader):
     def _read_election(self, row: int, entry: Entry) -> None:
         """Add how a leader completed phase 1, and which votes were reported to it."""
         leader, ballot, slot = entry["node"], format_ballot(entry["ballot"]), entry.get("slot")
-        promises = counted_acceptors(entry.get("promises", ()))
+        promises = counted_acceptors(entry.get("promises", ()), self.voters)
         reported = self.reported[leader, ballot]
         by_vote: dict[str, tuple[list[NodeId], Any]] = {}
         for name in dict.fromkeys(promises):
@@ -208,7 +208,7 @@ class BallotReader(Reader):
         how = f", told by {entry['from']}" if entry.get("from") else ""
         if entry.get("votes"):
             ballot = format_ballot(entry.get("ballot"))
-            counted = describe_counted(counted_acceptors(entry["votes"]))
+            counted = describe_counted(counted_acceptors(entry["votes"], self.voters))
             how = f" from the votes of {counted} in ballot {ballot}"
         text = f"{node} learns ", format_value(value), f" in slot {slot}{how}"
         self._add(row, "event", *text, slot=slot)

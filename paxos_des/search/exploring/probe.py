@@ -119,10 +119,9 @@ class Probe:
         elif kind is CompleteEvent:
             self.has_answer |= fields[1] == "ok"
         elif kind is ErrorEvent:
-            check, _, text, calls = fields
-            raised, _, why = text.partition(": ")
-            if raised == _UnsupportedError.__name__:
-                _refuse(f"the invariant {check}", why, calls)
+            check, _, text, calls, details = fields
+            if details.exception == _UnsupportedError.__name__:
+                _refuse(f"the invariant {check}", text.partition(": ")[2], calls)
             self.error = self.error or (check, text)
 
     def record_emitted(self, event: object) -> None:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import msgspec
 
+from paxos_des.checks.check import details_in
 from paxos_des.errors import FailureError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import with_code
@@ -37,6 +38,7 @@ def token_of(failure: Failure, length_max: int | None = None) -> str | None:
     notes = {key: note for key, note in failure.found.items() if key in NOTES}
     bare = replace(failure, message="", time_us=0, found=notes, core=None, original=None)
     document = replace(bare, is_edited=None).to_dict(has_words=False)  # nobody edits a token
+    document["violation"].pop("details", None)
     for override in document["schedule"]:
         del override["says"]
     _remove_new_defaults(document["scenario"])
@@ -77,7 +79,12 @@ def failure_of(
     violation = failure.replay("nothing").first_violation
     if violation is None:
         return failure
-    return replace(failure, message=violation.message, time_us=violation.time_us)
+    return replace(
+        failure,
+        message=violation.message,
+        time_us=violation.time_us,
+        _details=details_in(violation),
+    )
 
 
 def _dictionary() -> bytes:

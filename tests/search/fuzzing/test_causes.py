@@ -15,6 +15,7 @@ from paxos_des.checks.check import Line
 from paxos_des.paxos import Accept, Acceptor, Prepare
 from paxos_des.search import Failure, fuzz
 from paxos_des.search.failures import is_same_bug
+from paxos_des.search.failures.tokens import failure_of, token_of
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
@@ -100,7 +101,56 @@ def test_a_saved_failure_may_name_the_line_of_a_library(installed, saved, is_sam
     violation = failure.replay().first_violation
 
     assert failure.violation.cause == violation.cause
-    assert is_same_bug(violation, replace(failure, message=f"node-0, start: {saved}")) == is_same
+    old = replace(failure, message=f"node-0, start: {saved}", _details=None)
+    assert is_same_bug(violation, old) == is_same
+
+
+class NoQuorum(Exception):  # noqa: N818 - the subject of the tests
+    pass
+
+
+ERRORS = [
+    (NoQuorum("two votes"), "NoQuorum"),
+    (AssertionError("NoQuorum: two votes"), None),
+    (StopIteration(), "StopIteration"),
+    (AssertionError("RunawayError: you set event_limit=1"), None),
+    (ValueError("too few, at the end of the run"), "ValueError"),
+]
+
+
+class Raises(Node):
+    error = None
+
+    def on_start(self):
+        raise self.error.with_traceback(None)
+
+
+@pytest.mark.parametrize(("error", "name"), ERRORS, ids=range(len(ERRORS)))
+def test_the_text_of_an_exception_does_not_affect_its_details(error, name, monkeypatch, tmp_path):
+    monkeypatch.setattr(Raises, "error", error)
+    run = simulate(Scenario(protocol=Raises, requests=0))
+    failure = Failure.of(run.scenario, (), "no-exceptions")
+    loaded = Failure.from_dict(failure.to_dict(), "file", trust=True)
+    shared = failure_of(token_of(failure, 10_000), trust=True)
+    run.trace.save(trace := tmp_path / "trace.jsonl")
+
+    for violation in run.first_violation, loaded.violation, shared.violation:
+        assert (violation.exception, violation.runaway, violation.is_at_end) == (name, None, False)
+    checked = json.loads(in_process("check", str(trace), "--json")[1])
+    assert checked["violations"][0]["exception"] == name
+    monkeypatch.setattr(Raises, "error", type("Stale", (Exception,), {})("two votes"))
+    assert not is_same_bug(loaded.replay().first_violation, loaded)
+
+
+@pytest.mark.parametrize("error", [error for error, _ in ERRORS[:3]], ids=range(3))
+def test_a_file_without_details_is_still_the_same_bug(error, monkeypatch):
+    monkeypatch.setattr(Raises, "error", error)
+    failure = Failure.of(Scenario(protocol=Raises, requests=0), (), "no-exceptions")
+    old = replace(failure, _details=None)
+
+    assert old.to_dict()["version"] == 4
+    assert is_same_bug(failure.violation, old)
+    assert Failure.from_dict(old.to_dict(), "file", trust=True).violation == failure.violation
 
 
 class Wordy(Node):

@@ -141,6 +141,7 @@ def test_another_exception_is_another_bug() -> None:
         duel_failure(),
         check="no-exceptions",
         message="node-0, on_request: KeyError: 'a' (counter.py, line 3, in on_request)",
+        _details=None,
     )
 
     for message, is_same in (
@@ -148,7 +149,8 @@ def test_another_exception_is_another_bug() -> None:
         ("node-0, on_request: TypeError: a (counter.py, line 3, in on_request)", False),
         ("node-0, on_start: KeyError: 'a' (counter.py, line 3, in on_start)", False),
     ):
-        assert is_same_bug(replace(known, message=message).violation, known) == is_same, message
+        other = replace(known, message=message)
+        assert is_same_bug(other.violation, known) == is_same, message
 
 
 def test_a_script_that_runs_its_own_protocol_is_only_imported(
