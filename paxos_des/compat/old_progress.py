@@ -8,6 +8,7 @@ from collections.abc import Callable
 from types import MethodType
 from typing import Any
 
+from paxos_des.compat.old_private_names import mangled
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import Client
@@ -64,10 +65,10 @@ def _use_old_rules(node: Node) -> None:
 
 
 def _replace(part: object, owner: type, **methods: object) -> None:
-    """Replace methods of `owner`, but not a variant's own members: see `paxos.private_names`."""
+    """Replace methods of `owner`, but not a variant's own members: see `old_private_names`."""
     for name, method in methods.items():
-        vars(part)[f"_{owner.__name__}_{name}"] = method
-        if getattr(type(part), name, None) is getattr(owner, name):
+        vars(part)[mangled(owner, name)] = method
+        if getattr(type(part), name, None) is getattr(owner, mangled(owner, name)):
             vars(part).setdefault(name, method)
 
 

@@ -11,10 +11,10 @@ from paxos_des.node.newer_members import gives_way
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Message, Nack, Prepare, Promise
-from paxos_des.paxos.private_names import PrivateAlias
 from paxos_des.paxos.proposer import Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
+from paxos_des.support.first_release import has_variants
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
@@ -47,6 +47,7 @@ class Proposal(msgspec.Struct):
     was_idle: bool = False  # no promise has come since the last look
 
 
+@has_variants
 class BasicProposer(Proposer):
     """Proposes each command in the next slot at once, under a ballot of its own.
 
@@ -198,7 +199,7 @@ class BasicProposer(Proposer):
         """Return the value that these promises require, if they require one."""
         return safe_value(vote for votes in promises.values() for vote in votes)
 
-    def _count_if_missed(self, proposal: Proposal, phase1: SlotPhase1) -> None:
+    def __count_if_missed(self, proposal: Proposal, phase1: SlotPhase1) -> None:
         """Count a slot that this leader took for free, if none of its votes have reached it."""
         leader = self.leader
         may_be_behind = (leader.has_heartbeats and leader.peers) or leader.configurations.can_change
@@ -208,7 +209,7 @@ class BasicProposer(Proposer):
         has_heard = any(leader.learner.voters(proposal.slot, vote.ballot) for vote in reported)
         self.__missed_slots = 0 if has_heard else self.__missed_slots + 1
 
-    def _fill_further(self) -> None:
+    def __fill_further(self) -> None:
         """Fill old slots whose acceptors are known by now, without another `gap_timeout`."""
         learner, end = self.leader.learner, self.leader.configurations.end
         slots = range(learner.first_unlearned, min(self.__gaps_below, end))
@@ -218,7 +219,7 @@ class BasicProposer(Proposer):
             [one for one in slots if one not in learner.learned and one not in self.in_flight]
         )
 
-    def _discover_again(self, discovery: Phase1) -> None:
+    def __discover_again(self, discovery: Phase1) -> None:
         """Ask again, as the question was refused or lost, or was about truncated slots.
 
         That takes a ballot above this leader's own proposals, and preempts them. So answers to
@@ -235,7 +236,7 @@ class BasicProposer(Proposer):
         leader.primary_ballot = leader.ballots.new()
         leader.send(silent, Prepare(leader.primary_ballot, from_slot=first))
 
-    def _answers_discovery(self, promise: Promise, discovery: Phase1) -> bool:
+    def __answers_discovery(self, promise: Promise, discovery: Phase1) -> bool:
         return promise.ballot >= discovery.ballot
 
     def _on_discovered(self, sender: NodeId, promise: Promise) -> None:
@@ -262,11 +263,3 @@ class BasicProposer(Proposer):
             case SlotPhase2(ballot, value):
                 voters = self.leader.learner.voters(slot, ballot)
                 self.ask_again(acceptors, voters, Accept(slot, ballot, value))
-
-    # A variant may use these names for something else: see `private_names`.
-    _missed_slots = PrivateAlias(int)
-    _gaps_below = PrivateAlias(int)
-    __count_if_missed = _count_if_missed
-    __fill_further = _fill_further
-    __discover_again = _discover_again
-    __answers_discovery = _answers_discovery

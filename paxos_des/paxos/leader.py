@@ -2,18 +2,11 @@
 
 `Prepare` and `Accept` messages are sent by its proposer: `BasicProposer` or `StableProposer`.
 
-As in 2009, the primary sends heartbeats to all other leaders, and a leader that hears none for some
-time becomes primary. Two leaders may both take themselves for the primary; safety does not depend
-on it. The setting `elections` says whom the others follow, and the two each other:
-
-- `highest-index`: the one with the higher index, as in 2009.
-- `highest-ballot`: the one that has become primary with the higher ballot, which is in its
-  heartbeats. It sends the first one at once, so that the others wait for a new timeout.
-
-With `check_quorum`, a leader is primary only while a quorum answers it (`QuorumChecker`).
-
 All acceptors send their votes to all leaders, so each learns the whole log by itself. If it has
 missed something, it asks other leaders (`PeerCatchUp`).
+
+After start-up and timers, the class has sections on elections, messages, requests, learning and
+slots.
 """
 
 from collections.abc import Callable, Iterable
@@ -52,8 +45,7 @@ from paxos_des.paxos.messages import (
     Standing,
     about_unknown,
 )
-from paxos_des.paxos.private_names import PrivateAlias
-from paxos_des.paxos.proposer import BallotGenerator, Proposer, use_up_slots
+from paxos_des.paxos.proposer import BallotGenerator, Proposer, stop_proposing, use_up_slots
 from paxos_des.paxos.quorum import Quorums
 from paxos_des.paxos.quorum_check import QuorumChecker
 from paxos_des.paxos.reconfiguration import Configuration, Configurations, ReconfigurableLearner
@@ -61,28 +53,55 @@ from paxos_des.paxos.records import Timer, set_random_timer
 from paxos_des.paxos.replica import Executor, Replica
 from paxos_des.paxos.stable_proposer import StableProposer
 from paxos_des.paxos.types import NULL_BALLOT, Command, Slot, Value
+from paxos_des.paxos.unused_parts import unused_parts
 from paxos_des.sim.events import LearnEvent, PrimaryEvent
+from paxos_des.support.first_release import has_variants
 
 RESEND = Timer("resend")
 FILL = Timer("fill")
 NOOPS_AT_ONCE = 500
-"""So many may be open for a reconfiguration. Without a quorum, each is sent again and again."""
+"""Limits the no-ops in flight for a reconfiguration: without a quorum, each is resent forever."""
 NOOPS_MAX = 10_000
-"""A longer lag is left to requests. It may be a million slots."""
+"""A longer reconfiguration lag, which may be a million slots, is left for requests to fill."""
 
 
+@has_variants
 class Leader(Node):
     """A proposer and learner that serves client requests.
 
-    The constructor arguments `learner`, `per_slot`, `stable` and `lease` replace the leader's
-    components.
+    To test a change, subclass it and override any of these methods:
+
+    - `_on_request(command)` replies to, redirects or proposes a client's request.
+    - `_on_learned(learned)` handles a value that has a quorum of votes. Call `super()` first.
+    - `_on_piece(sender, piece)` learns the values in another leader's `CatchUp`.
+    - `follow(primary)` takes over or steps down.
+    - `on_message`, `on_timer` and `send` see every message and timer.
+
+    This leader marks each slot that it learns ahead of an earlier one:
+
+        from paxos_des import simulate
+        from paxos_des.paxos import Leader
+
+        class NoticesGaps(Leader):
+            def _on_learned(self, learned):
+                super()._on_learned(learned)
+                if learned.slot > self.learner.first_unlearned:
+                    self.reached("gap")
+
+        run = simulate("steady", protocol=NoticesGaps, requests=10, drop=0.2, seed=1)
+        assert run.ok and run.reached["gap"]
+
+    The most useful attributes are `is_primary`, `primary` (the leader it follows), `peers` (the
+    other leaders), `settings`, `next_slot`, `learner.learned` (the values by slot) and `proposer`,
+    which sends `Prepare` and `Accept`. The constructor arguments `learner`, `per_slot`, `stable`
+    and `lease` replace components. [Paxos extension points](roles.md) has the full list.
     """
 
     batcher: Batcher | None = None
     _quorum_checker: QuorumChecker | None = None
     # The senders of the last two heartbeats, as long as it follows none of them.
     __unfollowed_senders: tuple[NodeId, ...] = ()
-    __awaited_start: Slot = 0  # of the latest configuration, at the last look
+    __awaited_start: Slot = 0  # the latest configuration's first slot, when `RESEND` last fired
 
     def __init__(
         self,
@@ -99,24 +118,31 @@ class Leader(Node):
         self.name = name
         self.settings = settings
         self.peers = tuple(one for one in settings.leaders if one != name)
-        self.initial_primary = initial_primary
-        self.primary: NodeId | None = None  # whom it takes for the primary
-        self.is_primary = False
-        # The highest ballot with which any leader has become primary, as far as this one knows.
-        self.primary_ballot = NULL_BALLOT
+        self.__init_elections(initial_primary)
+
         # The first slot above all in which this leader has proposed or heard of a vote.
         self.next_slot: Slot = 0
         # Commands whose clients wait for an answer from this leader.
         self.awaiting_reply: set[tuple[NodeId, int]] = set()
         # Unlearned commands that the proposer has got since this leader became primary.
         self.proposed: set[tuple[NodeId, int]] = set()
-        self.gaps: set[Slot] = set()  # neither learned nor in flight at the last look
+        self.gaps: set[Slot] = set()  # neither learned nor in flight when `FILL` last fired
         self.is_first_life = True
-        self.has_woken = False  # it was failed or paused, so it has heard no heartbeat
-        self.has_heartbeats = settings.heartbeats == "on"
-        if self.has_heartbeats:
-            self.timer_loops = HEARTBEAT_LOOPS
-        self.elects_by_ballot = self.has_heartbeats and settings.elections == "highest-ballot"
+
+        self.__init_learning(learner, configurations)
+        self.ballots = BallotGenerator(self)
+        self.proposer = (per_slot if settings.phase1 == "per-slot" else stable)(self)
+        self.catch_up = PeerCatchUp(self)
+        self.__init_optional_parts(lease)
+        self._unused_parts = unused_parts(
+            per_slot, stable, lease, phase1=settings.phase1, has_lease=self.lease is not None
+        )
+
+    def __init_learning(
+        self, learner: Callable[[Quorums], Learner], configurations: Callable[..., Configurations]
+    ) -> None:
+        """Set up the record of each slot's acceptors, and the learner that counts their votes."""
+        settings = self.settings
         first = Configuration(0, settings.acceptors, settings.quorums)
         known = frozenset((*settings.acceptors, *settings.standby_acceptors))
         self.configurations = configurations(first, known, settings.reconfiguration_lag)
@@ -128,13 +154,14 @@ class Leader(Node):
             message = "protocol: a protocol with its own learner cannot change acceptors"
             raise ScenarioError(message)
         self._configuration = self.configurations.now
-        self.ballots = BallotGenerator(self)
-        self.proposer = (per_slot if settings.phase1 == "per-slot" else stable)(self)
+
+    def __init_optional_parts(self, lease: Callable[["Leader", Replica, int], Lease]) -> None:
+        """Create the components that the settings enable. The others are None."""
+        settings = self.settings
         if settings.batch_size > 1:
             self.batcher = Batcher(self)
         if settings.check_quorum == "on" and self.has_heartbeats and self.peers:
             self._quorum_checker = QuorumChecker(self)
-        self.catch_up = PeerCatchUp(self)
         self.executor: Executor | None = None
         self.truncation: LogTruncation | None = None
         self.lease: Lease | None = None
@@ -146,18 +173,6 @@ class Leader(Node):
             if settings.reads == "lease" and settings.phase1 == "stable":
                 held_us = holder_duration_us(settings.lease_duration_us, settings.max_clock_drift)
                 self.lease = lease(self, replica, held_us)
-        # Whoever replaces both proposers tests one of them in each run.
-        has_both = per_slot is not BasicProposer and stable is not StableProposer
-        is_stable = settings.phase1 == "stable"
-        self._unused_parts = [
-            (part, needs)
-            for part, usual, is_used, needs in (
-                (per_slot, BasicProposer, has_both or not is_stable, 'phase1 = "per-slot"'),
-                (stable, StableProposer, has_both or is_stable, 'phase1 = "stable"'),
-                (lease, Lease, self.lease is not None, 'reads = "lease"'),
-            )
-            if part is not usual and not is_used
-        ]
 
     def on_start(self) -> None:
         if self.initial_primary is not None:
@@ -194,8 +209,8 @@ class Leader(Node):
         if timer.name in ("beat", "silence"):
             wake_loop(self, timer)
             return
-        is_of_any = timer.name in ("catch-up", "check-quorum")
-        assert is_of_any or self.is_primary, f"{timer} fired, but {self.primary} is primary"
+        is_for_any_leader = timer.name in ("catch-up", "check-quorum")
+        assert is_for_any_leader or self.is_primary, f"{timer} fired, but {self.primary} is primary"
         match timer.name:
             case "catch-up":
                 self.catch_up.on_timer()
@@ -229,7 +244,29 @@ class Leader(Node):
         else:
             self.proposer.on_backoff(slot)
 
-    # Who is primary.
+    # Elections.
+    #
+    # The primary sends heartbeats to all other leaders. A leader that hears none for a while takes
+    # over by following itself; `heartbeats.py` has both loops. Two leaders may both believe that
+    # they are primary, which is safe. The `elections` setting decides which of them prevails:
+    #
+    # - `highest-index`: the one with the higher index, as in 2009.
+    # - `highest-ballot`: the one that took over with the higher ballot, which its heartbeats carry.
+    #   It sends the first heartbeat at once, so that the others wait for a new timeout.
+    #
+    # With `check_quorum`, a leader is primary only while a quorum answers it (`QuorumChecker`).
+
+    def __init_elections(self, initial_primary: NodeId | None) -> None:
+        self.initial_primary = initial_primary
+        self.primary: NodeId | None = None  # the leader that it follows, which may be itself
+        self.is_primary = False
+        # The highest ballot with which any leader has become primary, as far as this one knows.
+        self.primary_ballot = NULL_BALLOT
+        self.has_woken = False  # it was failed or paused, so it has heard no heartbeat
+        self.has_heartbeats = self.settings.heartbeats == "on"
+        if self.has_heartbeats:
+            self.timer_loops = HEARTBEAT_LOOPS
+        self.elects_by_ballot = self.has_heartbeats and self.settings.elections == "highest-ballot"
 
     def follow(self, primary: NodeId | None) -> None:
         """Recognise the given leader (or None) as primary, and start or stop proposing."""
@@ -260,9 +297,7 @@ class Leader(Node):
         # answered from here too.
         self.proposed.clear()
         self.gaps.clear()
-        self.proposer.stop()
-        if isinstance(self.proposer, StableProposer):  # its `stop` may not call `super()`
-            StableProposer._end_lease_wait(self.proposer)
+        stop_proposing(self.proposer)
         self.cancel_timer(RESEND)
         self.cancel_timer(FILL)
         for part in (self.truncation, self.lease, self.batcher):
@@ -279,24 +314,21 @@ class Leader(Node):
         self.send(self.peers, Heartbeat(self.learner.first_unlearned, ballot))
 
     def _on_heartbeat(self, sender: NodeId, heartbeat: Heartbeat) -> None:
-        """Follow a leader that comes first, tell it what this one has learned, and catch up."""
+        """Consider the sender as primary, postpone a takeover, and compare logs with it."""
         ballot = heartbeat.ballot
-        if ballot is None:
-            # Indices are compared, not names: names would put leader-10 before leader-9.
-            comes_first = index_of(sender) > index_of(self.name)
-        elif ballot < self.primary_ballot:
-            return  # the sender will hear of the later primary, too
-        else:
-            comes_first = True
+        if ballot is not None:
+            if ballot < self.primary_ballot:
+                return  # the sender will hear of the later primary, too
             self.primary_ballot = ballot
             self.ballots.advance_past(ballot)
         self.has_woken = False
-        if self._quorum_checker is not None and (comes_first or not self.is_primary):
-            comes_first = True  # the leader that it has followed may have stepped down
-            self._quorum_checker.stop()
-        if comes_first and self.primary != sender:
-            self.follow(sender)
-        if not comes_first and not self.is_primary:
+        follows = self.__should_follow(sender, heartbeat)
+        if follows:
+            if self._quorum_checker is not None:
+                self._quorum_checker.stop()
+            if self.primary != sender:
+                self.follow(sender)
+        if not follows and not self.is_primary:  # see `__lower_primary`
             self.__unfollowed_senders = (*self.__unfollowed_senders[-1:], sender)
         elif self.__unfollowed_senders:
             self.__unfollowed_senders = ()
@@ -305,10 +337,20 @@ class Leader(Node):
             self.truncation.answer(sender)
         self.catch_up.on_heartbeat(sender, heartbeat.learned)
 
-    def _lower_primary(self) -> NodeId | None:
+    def __should_follow(self, sender: NodeId, heartbeat: Heartbeat) -> bool:
+        """Return whether the sender of a heartbeat that is not stale prevails over this leader."""
+        if heartbeat.ballot is not None:
+            return True  # no known primary has a higher ballot
+        if self._quorum_checker is not None and not self.is_primary:
+            return True  # the leader that it has followed may have stepped down
+        # Indices are compared, not names: names would put leader-10 before leader-9.
+        return index_of(sender) > index_of(self.name)
+
+    def __lower_primary(self) -> NodeId | None:
         """Return a leader with a lower index that seems to be the only primary.
 
-        It does if this leader follows nobody, or has heard no other between two of its heartbeats.
+        This leader does not follow it, but must redirect clients there. It seems to be the only one
+        if this leader follows nobody, or has heard no other between two of its heartbeats.
         """
         senders = self.__unfollowed_senders
         if senders and (self.primary is None or senders.count(senders[-1]) > 1):
@@ -364,6 +406,10 @@ class Leader(Node):
                 raise AssertionError(about_unknown(message, "Leader"))
 
     # Requests of clients.
+
+    def on_request(self, request: Any) -> None:  # noqa: ANN401 - `paxos_des.Request`
+        """Handle a request for a subclass that overrides this; else `on_message` gets it."""
+        self._on_request(Command(*request))
 
     def _on_request(self, command: Command) -> None:
         name = (command.client, command.sequence)
@@ -505,7 +551,7 @@ class Leader(Node):
             for slot in slots:
                 self.proposer.on_learned(slot)
 
-    def _complete_reconfiguration(self) -> None:
+    def __complete_reconfiguration(self) -> None:
         """Fill the slots before a change with no-ops, if requests have not since the last look.
 
         Until then, the old acceptors are needed. PMS 3 allows this. With `max_slots`, requests
@@ -554,13 +600,3 @@ class Leader(Node):
         if self.catch_up.asked is None:
             self.catch_up.begin(None)
         self.proposer.fill(old)
-
-    def on_request(self, request: Any) -> None:  # noqa: ANN401 - `paxos_des.Request`
-        """Handle a request for a subclass that overrides this; else `on_message` gets it."""
-        self._on_request(Command(*request))
-
-    # A variant may use these names for something else: see `private_names`.
-    _unfollowed_senders = PrivateAlias(tuple)
-    _awaited_start = PrivateAlias(int)
-    __lower_primary = _lower_primary
-    __complete_reconfiguration = _complete_reconfiguration

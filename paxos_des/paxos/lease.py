@@ -39,11 +39,11 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.paxos.messages import Granted, Prepare, Renew, Reply
-from paxos_des.paxos.private_names import PrivateAlias
 from paxos_des.paxos.reconfiguration import change_in
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.replica import Replica
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Command, Slot
+from paxos_des.support.first_release import has_variants
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
@@ -74,6 +74,7 @@ class Grantors(msgspec.Struct):
     names: set[NodeId] = set()
 
 
+@has_variants
 class Lease:
     """One leader's lease, and the reads that wait for what was proposed before them."""
 
@@ -150,7 +151,7 @@ class Lease:
             result = self.replica.read(command.operation)
             self.leader.send(command.client, Reply(command.sequence, None, result))
 
-    def _repeat_prepare(self) -> None:
+    def __repeat_prepare(self) -> None:
         """Ask for more promises, as the lease has ended. An acceptor that has missed the `Prepare`
         votes, but grants nothing.
         """
@@ -181,10 +182,6 @@ class Lease:
     def _set_renew(self) -> None:
         """Renew so often that two requests may be lost."""
         self.leader.set_timer_us(RENEW, max(self.held_us // RENEWALS_PER_LEASE, 1))
-
-    # A variant may use these names for something else: see `private_names`.
-    _grantors = PrivateAlias(Grantors)
-    __repeat_prepare = _repeat_prepare
 
 
 def _over(number: int) -> Timer:

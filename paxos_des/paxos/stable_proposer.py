@@ -14,10 +14,10 @@ from paxos_des.node.newer_members import gives_way
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Nack, Prepare, Promise
-from paxos_des.paxos.private_names import PrivateAlias
 from paxos_des.paxos.proposer import BACKOFFS_DOUBLED, Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
+from paxos_des.support.first_release import has_variants
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
@@ -34,6 +34,7 @@ class Phase2(msgspec.Struct):
     was_idle: set[Slot] = set()  # in flight at the last look
 
 
+@has_variants
 class StableProposer(Proposer):
     """Keeps a window of slots in flight under one ballot. Other commands wait, oldest first."""
 
@@ -104,7 +105,7 @@ class StableProposer(Proposer):
         if refused is None or isinstance(self.phase, Preempted):
             assert isinstance(self.phase, Preempted), self.phase
             self.start()
-        elif refused is self.phase:  # a subclass may have gone on without `_end_lease_wait`
+        elif refused is self.phase:  # a subclass may have gone on without `__end_lease_wait`
             is_current = refused.from_slot == self.leader.learner.first_unlearned
             if refused.promises and is_current and self.attempts > BACKOFFS_DOUBLED:
                 # The lease does not end, and a new ballot loses the promises.
@@ -189,22 +190,22 @@ class StableProposer(Proposer):
         ):
             self.start()
 
-    def _is_due_to_lease(self, nack: Nack) -> bool:
+    def __is_due_to_lease(self, nack: Nack) -> bool:
         """Return whether an acceptor has refused a `Prepare` without naming a higher ballot."""
         return self.leader.lease is not None and nack.slot is None and nack.promised <= nack.ballot
 
-    def _end_lease_wait(self) -> None:
+    def __end_lease_wait(self) -> None:
         if self.__refused_for_lease is not None:
             self.__refused_for_lease = None
             self.leader.cancel_timer(BACKOFF)
 
-    def _lacks_only_replaced(self, phase: Phase1) -> bool:
+    def __lacks_only_replaced(self, phase: Phase1) -> bool:
         """Return whether phase 1 waits only for acceptors whose slots are all learned by now."""
         first = self.leader.learner.first_unlearned
         configurations = self.leader.configurations
         return configurations.can_change and configurations.is_phase1_from(first, phase.promises)
 
-    def _ask_unpromised(self, phase: Phase1) -> None:
+    def __ask_unpromised(self, phase: Phase1) -> None:
         acceptors = self.leader.configurations.acceptors_from(phase.from_slot)
         self.ask_again(acceptors, phase.promises, Prepare(phase.ballot, from_slot=phase.from_slot))
 
@@ -265,11 +266,3 @@ class StableProposer(Proposer):
         values = (*phase.in_flight.values(), *phase.deferred.values())
         commands = [value for value in values if isinstance(value, (Command, Batch))]
         self.waiting.extendleft(reversed(commands))
-
-    # A variant may use these names for something else: see `private_names`.
-    _refused_for_lease = PrivateAlias(Phase1, type(None))
-    _noops_below = PrivateAlias(int)
-    __is_due_to_lease = _is_due_to_lease
-    __end_lease_wait = _end_lease_wait
-    __lacks_only_replaced = _lacks_only_replaced
-    __ask_unpromised = _ask_unpromised

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any, TypeVar
 
+from paxos_des.names import is_of_package
 from paxos_des.support.moved_modules import MovedModules
 
 _Class = TypeVar("_Class", bound=type)
@@ -55,6 +56,19 @@ def old_attributes(*methods: str, **names: str) -> Callable[[_Class], _Class]:
         return kind
 
     return decorate
+
+
+def has_variants(kind: _Class) -> _Class:
+    """Mark a class of Paxos whose subclasses may rely on `compat.old_private_names`."""
+    base: Any = kind
+
+    def on_subclass(subclass: Any, /, **options: object) -> None:  # noqa: ANN401 - for `super`
+        if not is_of_package(subclass):
+            compat("old_private_names").add_old_names()
+        super(base, subclass).__init_subclass__(**options)
+
+    base.__init_subclass__ = classmethod(on_subclass)
+    return kind
 
 
 class _OldHook:

@@ -39,6 +39,7 @@ MOVED = {
     "mutants": "paxos.mutants",
     "node.runtime.programs": "hosting.hosted_state",
     "paxos.client": "node.runtime.client",
+    "paxos.private_names": "compat.old_private_names",
     "plain_data": "node.values",
     "protocol": "scenario.protocol",
     "protocol.reductions": "search.shrinking.reductions",

@@ -1,10 +1,15 @@
 """Variants keep working when the built-in proposers gain members."""
 
+import inspect
+import re
 from functools import cache
 
 import pytest
+from shell import ROOT, in_process
 
 from paxos_des import simulate
+from paxos_des.cluster.untested import unused_classes
+from paxos_des.compat.old_private_names import METHODS, mangled
 from paxos_des.paxos import BasicProposer, Leader, StableProposer
 from paxos_des.paxos.proposer import Phase1, Preempted
 from paxos_des.paxos.stable_proposer import BACKOFF
@@ -91,3 +96,87 @@ def test_stepping_down_ends_the_wait_for_a_lease_whatever_stop_does():
 
     assert run_with(OwnStop, "takeovers", 90).ok
     assert Phase1 in stopped_in
+
+
+def warnings_of(proposer):
+    return "\n".join(unused_classes(run_with(proposer).scenario))
+
+
+@pytest.mark.parametrize("base", [StableProposer, BasicProposer])
+@pytest.mark.parametrize("method", [lambda _, end: end / 0, lambda *_: 1 / 0])
+def test_propose_noops_is_overridden_whatever_its_parameter_is_called(base, method):
+    proposer = type("Own", (base,), {"propose_noops": method})
+
+    assert run_with(proposer).first_violation.exception == "ZeroDivisionError"
+    assert not warnings_of(proposer)
+
+
+@pytest.mark.parametrize("owner", METHODS)
+def test_the_roles_call_an_override_of_each_private_helper(owner):
+    for name in METHODS[owner]:
+        variant = type("Own", (owner,), {name: lambda *_: "overridden"})
+
+        assert getattr(object.__new__(variant), mangled(owner, name))() == "overridden"
+        assert f"self._{name}(" in inspect.getsource(owner)
+
+
+def test_a_failure_that_depends_on_a_private_helper_reproduces(monkeypatch):
+    monkeypatch.chdir(ROOT / "tests/releases/ac199003")
+
+    assert in_process("replay", "private_override.json", "--exact")[0] == 1
+
+
+class OwnHelpers(StableProposer):
+    def start(self):
+        super().start()
+        self.is_own_call = True
+        self.propose_noops(0)
+        self._end_lease_wait()
+        self._ask_unpromised()
+        self.is_own_call = False
+
+    def propose_noops(self, count):
+        assert count == 0
+
+    def _end_lease_wait(self):
+        assert self.is_own_call
+
+    def _ask_unpromised(self):
+        pass
+
+
+class ExtendsOwnHelpers(OwnHelpers):
+    def propose_noops(self, count):
+        super().propose_noops(count)
+
+
+@pytest.mark.parametrize("proposer", [OwnHelpers, ExtendsOwnHelpers])
+def test_a_helper_that_could_be_an_override_is_left_alone_with_a_warning(proposer):
+    named = re.findall(r"\.(\w+) does not override", warnings_of(proposer))
+
+    assert run_with(proposer).digest == run_with(StableProposer).digest
+    assert named == ["propose_noops", "_end_lease_wait"]
+
+
+def test_a_helper_that_calls_super_is_an_override():
+    ends = []
+
+    class Extends(StableProposer):
+        def start(self):
+            super().start()
+            self.propose_noops(0)
+
+        def propose_noops(self, end):
+            ends.append(end)
+            super().propose_noops(end)
+
+    assert not warnings_of(Extends)
+    assert any(ends)
+
+
+def test_an_override_with_the_wrong_parameters_is_reported():
+    class Wrong(BasicProposer):
+        def _discover_again(self):
+            pass
+
+    assert "(self, discovery)" in warnings_of(Wrong)
