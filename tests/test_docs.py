@@ -100,7 +100,16 @@ def test_snippets_import_only_from_the_front_doors() -> None:
     assert set(modules) == {"", ".search", ".testing", ".sweep", ".paxos", ".checks"}
 
 
-@pytest.mark.parametrize("name", ["paxos_des", "paxos_des:Scenario", "paxos_des:Node"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "paxos_des",
+        "paxos_des:Scenario",
+        "paxos_des:Node",
+        "paxos_des.paxos:Acceptor",
+        "paxos_des.paxos:Leader",
+    ],
+)
 def test_the_example_in_the_built_in_help_runs(name: str, tmp_path: Path) -> None:
     text = inspect.getdoc(resolve_name(name)) or ""
     (example,) = re.findall(r"\n\n(    from .*?assert .*?)\n\n(?=\S)", text, re.DOTALL)

@@ -31,6 +31,29 @@ NOBODY = -1
 class Acceptor(Node):
     """Votes for proposals, and promises not to vote below a ballot.
 
+    To test a change, subclass it and override any of these methods:
+
+    - `_on_prepare(sender, prepare)` answers a `Prepare` for one slot.
+    - `_on_prepare_all(sender, prepare)` answers a `Prepare` for all slots.
+    - `_on_accept(sender, accept)` votes for a proposal or rejects it.
+    - `_on_forget(below)` deletes the promises and votes for earlier slots.
+
+    This acceptor has a bug, because it forgets each vote:
+
+        from paxos_des import simulate
+        from paxos_des.paxos import Acceptor
+
+        class Forgetful(Acceptor):
+            def _on_accept(self, sender, accept):
+                super()._on_accept(sender, accept)
+                self.votes.pop(accept.slot, None)
+
+        assert simulate("crashes", protocol=Forgetful, seed=1).verdict == "violated"
+
+    Its state is `promised_ballot` (the promise for all slots) and two durable maps by slot,
+    `promises` and `votes`. It sends its votes to all `leaders`.
+    [Paxos extension points](roles.md) has the full list.
+
     In each slot, an acceptor honours the highest of three ballots: its promise for all slots (made
     to stable leaders), its promise for that slot, and its vote in that slot.
 

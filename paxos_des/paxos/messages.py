@@ -111,8 +111,8 @@ class CatchUpRequest(Message, frozen=True, gc=False):
 
 
 class CatchUp(Message, frozen=True, gc=False):
-    """Tells what is chosen in some slots from `from_slot` on, after a snapshot if these slots are
-    truncated. The sender has learned all slots below `learned`.
+    """Gives a leader the chosen `values` starting at `from_slot`, preceded by a `snapshot` if the
+    requested slots are truncated. The sender has learned all slots below `learned`.
     """
 
     IDENTITY = ("from_slot",)

@@ -85,7 +85,7 @@ class Phase1(msgspec.Struct):
 
 
 class Preempted:
-    """Was refused, and waits before it prepares under a higher ballot."""
+    """The state in which a rejected proposer waits before trying a higher ballot."""
 
 
 class Proposer(Protocol):
