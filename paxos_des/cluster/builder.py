@@ -43,6 +43,7 @@ class Builder:
     """Creates the parts of a cluster. All runs of a scenario share one builder."""
 
     network_type = Network
+    roster_type = Roster
     machine_type = Machine
     injector_type = FaultInjector
 

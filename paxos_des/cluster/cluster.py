@@ -201,12 +201,15 @@ class Cluster:
         )
         self.choices = choices
         trace.conversion = protocol.conversion
-        self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
+        self.roster: Roster = builder.roster_type(
+            prepared.topology.servers, scenario.horizon_us, prepared.params
+        )
         self.roster.clients = frozenset(prepared.topology.clients)
         self.roster.has_own_roles = protocol.has_own_roles
         program_hooks().prepare(self)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
+        self.roster.watches_sends = self.roster.links is not None or bool(protocol.kinds)
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         create = partial(builder.make_node, self, prepared.client_config)
         for name in scenario.node_names:

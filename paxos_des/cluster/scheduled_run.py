@@ -205,6 +205,7 @@ def run_scheduled(
         scenario, verdict, violation, signature.digest(), operations, env, verdicts,
         ends_in_time=ends_in_time, reached=simulation.cluster.roster.reached, reasons=reasons,
         no_contact=simulation.no_contact, tolerated=exceptions.tolerated, logged=exceptions.logged,
+        warnings=tuple(simulation.warnings.values()),
         situations=situations.at_end(is_progress_judged=False),
         sent=simulation.cluster.network.sent_by_type,
     )  # fmt: skip

@@ -29,6 +29,8 @@ from paxos_des.cluster.guard.dropped_calls import DroppedCall
 from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.cluster.instance_checks import InstanceChecks
+from paxos_des.cluster.node_warnings import node_warnings
+from paxos_des.cluster.slow_start import Start, start_of
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
@@ -78,6 +80,8 @@ class Simulation:
         self._finalizers: AbstractContextManager[None] | None = None  # of its `with` block
         self._has_ended = False  # the block has
         self.no_contact: str | None = None  # see `Run`; `finish` sets it
+        self.protocol_start: Start | None = None  # likewise, for a custom protocol
+        self.warnings: dict[str, str] = {}  # likewise: see `node_warnings`
         self._guard = Guard(self.cluster, is_quiet=is_quiet) if scenario.has_user_code else None
         self._instance_checks: InstanceChecks | None = None
         if self._guard is not None:
@@ -152,8 +156,7 @@ class Simulation:
         while until_us < scenario.horizon_us and not env.has_stopped:
             env.run(until_us)
             is_calm = injector is None or injector.last_due_us < until_us
-            may_end = is_calm and not cluster.roster.has_long_timer
-            if may_end and not env.has_stopped and liveness.is_missed(until_us):
+            if is_calm and not env.has_stopped and liveness.is_missed(until_us):
                 env.has_stopped, cluster._early_horizon_us = True, until_us
             until_us *= 2
 
@@ -230,8 +233,16 @@ class Simulation:
             watch.look(self.cluster, is_whole=self._is_whole)
         if self._guard is not None and self._guard.calls.found:
             self._report_dropped_calls(sorted(self._guard.calls.found))
+        if self._guard is not None and not self._guard.hosts_library:
+            self._look_at_nodes()
         if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
             self.no_contact = why
+
+    def _look_at_nodes(self) -> None:
+        if (found := node_warnings(self.cluster)) and (self._is_whole or self._is_stalled):
+            self.warnings = found
+        if self.cluster.protocol.kinds:
+            self.protocol_start = start_of(self.cluster)
 
     def _report_dropped_calls(self, calls: list[DroppedCall]) -> None:
         """Pass them to the warnings, and to an exception that they may have caused. They are not in

@@ -57,6 +57,10 @@ def _misplaced(kind: type[Node]) -> Iterator[str]:
     is_computed = isinstance(conditions, property | cached_property | MemberDescriptorType)
     if is_computed and not reads_member(kind, "eventually"):
         yield f"{kind.__name__}.eventually {advice}"
+    unit = getattr_static(kind, "time_unit", None)
+    if isinstance(unit, str | float) and not code_of(kind).may_use("time_unit"):
+        example = f'class {kind.__name__}(Node, time_unit="10ms")'
+        yield f"{kind.__name__}.time_unit has no effect: use a class keyword, as in `{example}`"
     is_only_assigned = uses_member(kind, "must_reach") and not reads_member(kind, "must_reach")
     if is_only_assigned and calls(kind, "reached"):
         yield f"self.must_reach of {kind.__name__} {advice}"

@@ -13,7 +13,7 @@ Wrongly inferring an old rule could make correct code fail (`crash_rules` is har
 - A failure file gets such a rule only if that reproduces its digest, or if the violation has merely
   moved to a different source line.
 - A pinned example gets one only when needed to apply all its overrides, and never gets the old
-  `default_random`.
+  `default_random` or `timer_rules`.
 """
 
 from collections.abc import Iterator
@@ -48,7 +48,7 @@ def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     older = () if has_made_with else older_rules(run._replace(scenario=scenario))
     scenarios = [scenario, *older, *_with_other_groups_asked(scenario)]
     # Most runs are the same by today's rules, which a fix has to meet.
-    for keys in (("progress_rules",), RULES_OF_CHECKS):
+    for keys in (("timer_rules",), ("progress_rules",), RULES_OF_CHECKS):
         if today := {key: getattr(Scenario, key) for key in keys if key in old}:
             scenarios = [*(one.replace(**today) for one in scenarios), *scenarios]
     return scenarios
@@ -73,10 +73,10 @@ def _with_other_groups_asked(scenario: Scenario) -> Iterator[Scenario]:
 def older_rules(run: RunInput) -> Iterator[Scenario]:
     """Yield the scenario with more and more old rules, for the keys that it does not state."""
     scenario, unstated = run.scenario, unstated_rules(run)
-    for one in reversed(CORRECTIONS):
+    for one in reversed([one for one in CORRECTIONS if one.is_tried]):
         if one.key in scenario.given_keys and getattr(scenario, one.key) != one.old:
             return  # a release with this correction also has the earlier ones
-        if one.is_tried and one in unstated:
+        if one in unstated:
             yield (scenario := scenario.replace(**{one.key: one.old}))
 
 

@@ -1,11 +1,13 @@
 """Newer members of `Node`, which give way to a user's attribute of the same name."""
 
 import dis
+import sys
 from inspect import isfunction, unwrap
 from itertools import pairwise
-from types import CodeType
+from types import CodeType, FrameType
 from typing import Any, TypeVar, cast
 
+from paxos_des.errors import refuse
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import accepts, annotated_names
 from paxos_des.support.reachable_code import real_code
@@ -15,8 +17,8 @@ T = TypeVar("T")
 
 def gives_way(member: T) -> T:
     """Return a method or property whose name a class may use for something else. A node can assign
-    the name, or inherit it from a later base class; a class that assigns or annotates it does not
-    have it before.
+    the name, or inherit it from a later base class. A class that assigns or annotates it does not
+    have it before. But nearly every SimPy model assigns `env`, so a plain read of that still works.
     """
     return cast("T", _NewerMember(member))
 
@@ -70,8 +72,19 @@ class _NewerMember:
 
     def __get__(self, node: Any, kind: Any) -> Any:  # noqa: ANN401 - any node
         if _is_own(kind, self._owner, self._name):
-            return getattr(super(self._owner, kind if node is None else node), self._name)
+            inherited = super(self._owner, kind if node is None else node)
+            if (found := getattr(inherited, self._name, self)) is not self:
+                return found
+            if node is None or self._name != "env" or not _needs_attribute(sys._getframe(1)):
+                refuse(AttributeError(f"{kind.__name__!r} object has no attribute {self._name!r}"))
         return self._member.__get__(node, kind)
+
+
+def _needs_attribute(frame: FrameType) -> bool:
+    """Return whether code is reading an attribute outright, rather than testing for it."""
+    code = frame.f_code
+    operation = dis.opname[code.co_code[frame.f_lasti]]
+    return operation in ("LOAD_ATTR", "LOAD_METHOD") and "AttributeError" not in code.co_names
 
 
 @code_cache(maxsize=1024)

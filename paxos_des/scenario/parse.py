@@ -25,18 +25,16 @@ from paxos_des.names import did_you_mean
 from paxos_des.scenario.key_hints import hint_in_table
 from paxos_des.support.files import read_bytes, short_path
 from paxos_des.support.text import NESTING_MAX, TOO_DEEP, decode_text
+from paxos_des.support.time_units import UNITS_US, read_time_us
 
 __all__ = ["WrittenAs"]  # mypy sees an import, and would take it for private
 
-UNITS_US = {"us": 1, "ms": 1_000, "s": 1_000_000, "m": 60_000_000, "h": 3_600_000_000}
 DURATION_US_MAX = 10 * 365 * 86_400 * 1_000_000
 """Ten years. A longer duration is probably a mistake."""
 MEASURED_US_MAX = 2_000_000_000
 """Longest measured round trip: about half an hour."""
 TEXT_MAX = 200
 MILLION = 1_000_000
-
-_DURATION = re.compile(r" *(-?\d{1,18}(?:\.\d{1,18})?) *(us|µs|ms|s|m|h) *", re.ASCII)
 
 
 def reject(where: str, found: object, allowed: str, hint: str = "") -> NoReturn:
@@ -215,7 +213,7 @@ def text(found: object, where: str) -> str:
 
 def duration_us(found: object, where: str) -> int:
     """Return a duration, such as `2ms` or `1.5s`, in whole microseconds."""
-    time_us = _time_us(found) if isinstance(found, str) else None
+    time_us = read_time_us(found) if isinstance(found, str) else None
     if time_us is None:
         reject(where, found, "a duration with a unit (us, ms, s, m, h), such as 2ms or 1.5s")
     if not 0 <= time_us <= DURATION_US_MAX:
@@ -223,12 +221,6 @@ def duration_us(found: object, where: str) -> int:
     if time_us.denominator != 1:
         reject(where, found, "a whole number of microseconds")
     return int(time_us)
-
-
-@lru_cache(maxsize=4096)
-def _time_us(written: str) -> Fraction | None:
-    matched = _DURATION.fullmatch(written)
-    return Fraction(matched[1]) * UNITS_US[matched[2].replace("µ", "u")] if matched else None
 
 
 def positive_duration_us(found: object, where: str) -> int:

@@ -70,3 +70,9 @@ class NodeProcess(Process):
         if self._value is PENDING:
             self._target.callbacks = []
             self._generator.close()
+
+
+def active_node(env: Environment) -> str:
+    """Return the node whose code runs; an empty name if there is none."""
+    process = env.active_process
+    return process.name.partition("/")[0] if isinstance(process, NodeProcess) else ""

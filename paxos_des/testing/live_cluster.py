@@ -114,8 +114,7 @@ class LiveCluster:
         scenario, end_us = self.scenario, self.now_us + 1
         is_own = any(one.runtime.has_made_node for one in self.cluster.machines.values())
         is_own &= not any(one.is_at_end for one in self.violations)
-        has_long_timer = self.cluster.roster.has_long_timer  # a short run would refuse it
-        if is_own or has_long_timer or scenario.nemesis or scenario.liveness_deadline_us:
+        if is_own or scenario.nemesis or scenario.liveness_deadline_us:
             end_us = max(end_us, scenario.horizon_us)
         return simulate(
             scenario.replace(horizon_us=end_us),

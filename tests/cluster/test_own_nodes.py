@@ -415,7 +415,6 @@ class HasNoText(Node):
         (UnknownTarget, "send: expected one of node-0, node-1, node-2, got 'node-17'"),
         (SendsAnObject, "Ping.number: expected None, a bool"),
         (SendsText, "send: expected a dataclass or a named tuple, got 'ping'"),
-        (Milliseconds, "'election' would fire after 150 s, and the run ends after 20 s"),
         (Shares, "Shares.log: expected attributes that belong to one node, got a list"),
         (Foreign, "no running event loop"),
         (ChangesInPlace, "storage['log'] was changed in place"),

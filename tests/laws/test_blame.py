@@ -4,6 +4,7 @@ import gc
 import inspect
 import re
 import sys
+from functools import partial
 from itertools import product
 from random import Random
 
@@ -14,7 +15,7 @@ from planted import plant
 from sizes import sized
 from wrong_calls import CALLS, VALUES, outcome, outcomes, run_of
 
-from paxos_des import Node, NotSimulatedError
+from paxos_des import Node, NotSimulatedError, Scenario
 
 OF_PYTHON = re.compile(r"'Unset' object has no attribute|cannot pickle")
 """Python's own words are clear for these values, and for the methods of a dict or a list."""
@@ -49,7 +50,7 @@ def test_an_argument_is_taken_or_refused_with_a_sentence(call):
 
         assert found["gap"] is None, value
         if (words := found["words"]) and "storage" not in call and not OF_PYTHON.search(words):
-            assert re.search(r": expected .*, got |times are in seconds", words), value
+            assert re.search(r": expected .*, got ", words), value
 
 
 def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch, tmp_path):
@@ -62,7 +63,8 @@ def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch, tmp
 
 
 @pytest.mark.compare
-def test_a_wrong_call_is_the_bug_that_the_last_release_has_saved(tmp_path):
+def test_a_wrong_call_is_the_bug_that_the_last_release_has_saved(tmp_path, monkeypatch):
+    monkeypatch.setattr(wrong_calls, "Scenario", partial(Scenario, timer_rules="v1"))
     calls = [one for one in CALLS if "receive" not in one]  # its started processes could not
     cases = drawn([*product(calls, VALUES)], 500)
     released = call_in(COMPARED[-1], wrong_calls.__file__, "outcomes", cases, cwd=tmp_path)

@@ -8,22 +8,13 @@ from functools import lru_cache
 from pathlib import Path
 from types import CodeType, FrameType
 
-from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
 from paxos_des.sim import network, processes, trace
-from paxos_des.sim.environment import DeterministicEnvironment
-from paxos_des.sim.node_process import NodeProcess
 from paxos_des.support.signals import package_of
 
 _PACKAGE = f"{Path(__file__).parents[2]}{os.sep}"
 HANDLER_CALLERS: list[CodeType] = []
 """Functions that call handlers without a process."""
-
-
-def active_node(env: DeterministicEnvironment) -> NodeId:
-    """Return the node whose code runs; an empty name if there is none."""
-    process = env.active_process
-    return process.name.partition("/")[0] if isinstance(process, NodeProcess) else ""
 
 
 def handler_stack(frame: FrameType | None) -> list[FrameType]:

@@ -21,7 +21,6 @@ from paxos_des.cluster.cluster import Cluster, forbidden_calls
 from paxos_des.cluster.guard.dropped_calls import CallWatch
 from paxos_des.cluster.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
 from paxos_des.cluster.guard.frames import (
-    active_node,
     handler_stack,
     is_adding_event,
     users_frames,
@@ -35,6 +34,7 @@ from paxos_des.node.runtime.error_details import ErrorDetails, innermost_line
 from paxos_des.program_hooks import program_hooks
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent
+from paxos_des.sim.node_process import active_node
 from paxos_des.sim.scheduler import ScheduledEnvironment
 from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals
 from paxos_des.support.unwinding import Unwinding

@@ -26,6 +26,7 @@ class ErrorDetails(msgspec.Struct, frozen=True, omit_defaults=True):
     runaway: str | None = None
     is_at_end: bool = False
     invariant: str | None = None
+    advice: str | None = None
 
 
 def details_of(

@@ -6,9 +6,11 @@ from math import inf
 from types import CoroutineType, GeneratorType
 from typing import Any
 
+from paxos_des.errors import mismatch, refuse, short_repr
 from paxos_des.names import NodeId
 from paxos_des.node import Node, Receive, Request, Sleep
 from paxos_des.node.runtime.mistakes import refuse_argument
+from paxos_des.node.runtime.porting_advice import wrong_yield
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.timers import Timer
 
@@ -43,6 +45,9 @@ class Inbox:
         self._count = 0
         self.checked_types: deque[tuple[type, ...]] = deque(maxlen=_CHECKED_MAX)
         self.is_used = False  # a process has waited for `receive`
+        self.received: set[type] = set()  # the types of message that processes were waiting for
+        # By type: when a handler last took a message, unless a process has received one since.
+        self.bypassed_us: dict[type, int] = {}
 
     @property
     def is_empty(self) -> bool:
@@ -59,10 +64,15 @@ class Inbox:
                 del self.waiting[timer]
                 if wanted.timeout is not None and type(timer) is Timer:
                     self._node.host.cancel_timer(timer)
+                self.received.add(type(message))
+                if self.bypassed_us:
+                    self.bypassed_us.pop(type(message), None)
                 wanted._value = received = sender, message
                 resume(received)
                 return True
         if self.run is None and getattr(handler, "__func__", None) not in _NO_HANDLERS:
+            runtime: Any = self._node.host
+            self.bypassed_us[type(message)] = runtime.platform.true_time_us()
             return False
         self._count += 1
         kept = self._kept.get(type(message)) or self._kept.setdefault(type(message), deque())
@@ -141,7 +151,7 @@ class Inbox:
                     return
                 if not isinstance(found, Receive):
                     expected = "it to wait for self.receive() or self.sleep() only"
-                    refuse_argument("run", expected, found)
+                    refuse(wrong_yield(mismatch("run", expected, short_repr(found)), found))
             received = self.get(found, TIMEOUT, self.resume)
             if received is None:
                 return

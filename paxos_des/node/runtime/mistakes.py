@@ -5,12 +5,14 @@ from collections.abc import Callable, Container, Hashable
 from types import CoroutineType, FunctionType, GeneratorType
 from typing import NoReturn
 
-from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
+from paxos_des.errors import mismatch, refuse, short_repr
 from paxos_des.node import Node, Request
 from paxos_des.node.runtime.own_methods import listed_in_eventually, must_reach_of, uses_in_method
 
 SHORT_US = 10_000_000
-"""A timer that is shorter may be longer than the run; a longer one is a mistake then."""
+"""A timer that outlasts the run gets a warning only if it is also longer than this."""
+FOREVER_US = 10**15
+"""About 30 years. A longer delay means "never", and is shortened so that times stay in range."""
 _IMMUTABLE = frozenset((FunctionType, str, int, tuple, type(None)))
 _CONTAINERS = (list, dict, set, bytearray, deque)
 
@@ -67,17 +69,7 @@ def _is_setting(kind: type[Node], name: str, value: object) -> bool:
     return name.startswith("__") or name in ("invariants", "operations", "timer_loops")
 
 
-def refuse_wrong_time(timer: object, low_us: int, high_us: int, horizon_us: int) -> None:
+def refuse_wrong_time(timer: object, low_us: int, high_us: int) -> None:
     if not 0 <= low_us <= high_us:
         message = f"set_timer: expected a time from 0 s, and up_to not before it, got {timer!r}"
-        refuse(ValueError(message))
-    if low_us > SHORT_US and low_us > horizon_us:
-        try:
-            seconds = low_us / 1_000_000
-        except OverflowError as error:
-            refuse_failed(error, "set_timer", "a time within the run", low_us // 1_000_000)
-        message = (
-            f"set_timer: {timer!r} would fire after {seconds:g} s, and the run ends "
-            f"after {horizon_us / 1_000_000:g} s: times are in seconds"
-        )
         refuse(ValueError(message))

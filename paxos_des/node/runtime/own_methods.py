@@ -183,13 +183,18 @@ def _may_receive_in_process(kind: type) -> bool:
 
 
 def uses_env(kind: type) -> bool:
-    return calls(kind, "env") and uses_member(kind, "env")
+    return _has_simpy_env(kind) and uses_member(kind, "env")
+
+
+def _has_simpy_env(kind: type) -> bool:
+    """Return whether `env` is the node's environment, perhaps by way of `self.env = env`."""
+    return calls(kind, "env") or (not hasattr(kind, "env") and code_of(kind).may_use("process"))
 
 
 @code_cache(maxsize=256)
 def starts_run_itself(kind: type) -> bool:
     """Return whether `run` is an ordinary process, as in `self.env.process(self.run())`."""
-    has_env = calls(kind, "env") and any(use.is_sure for use in _uses(kind, "env"))
+    has_env = _has_simpy_env(kind) and any(use.is_sure for use in _uses(kind, "env"))
     return has_env and _is_run_a_helper(kind)
 
 

@@ -29,6 +29,8 @@ class Platform(Protocol):
     is_up: bool
     is_idle: bool
     """The node handles nothing at present."""
+    last_timer_us: int
+    """When a timer last fired."""
     outbox: Outbox | None
     """None if writes are durable at once."""
     transmit: Callable[[NodeId, tuple[NodeId, ...], Any], None]
@@ -67,7 +69,7 @@ class Platform(Protocol):
     def wake(self, timer: Timer) -> None:
         """Run one round of a `TimerLoop`; without processes, by `node.run_loop_once`."""
 
-    def create_env(self, runtime: Any) -> NodeEnv: ...  # noqa: ANN401 - `Runtime` imports this module
+    def create_env(self, runtime: Any, kind: type) -> NodeEnv: ...  # noqa: ANN401 - `Runtime` imports this module
 
     def start_process(self, steps: object, name: str | None) -> str:
         """Run a process, and call `Runtime.after_event` whenever it has woken up and worked."""

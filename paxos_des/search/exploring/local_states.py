@@ -113,6 +113,7 @@ class LocalStates:
         roster = self._cluster.roster
         new = Roster(roster.names, roster.horizon_us, roster.params)
         new.links, new.may_have_logs = roster.links, roster.may_have_logs
+        new.watches_sends = roster.links is not None
         new.has_own_roles = roster.has_own_roles
         return new
 

@@ -32,6 +32,7 @@ class Probe:
     """One life of a node. `sent`, `learned` and `cuts` are about its last event."""
 
     is_up, is_idle = True, False
+    last_timer_us = -1
 
     def __init__(
         self, name: NodeId, create: NodeFactory, roster: Roster, disk: list[Write]
@@ -149,7 +150,7 @@ class Probe:
 
     interrupt_process = start_process
 
-    def create_env(self, _: Runtime) -> NoReturn:
+    def create_env(self, _: Runtime, __: type) -> NoReturn:
         self._unsupported("it uses self.env, whose state cannot be compared")
 
 

@@ -227,6 +227,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         raise fuzzer.interrupt
     idle.warn()
     warn_of_no_contact(scenario, report.no_contact)
+    for sentence in report.warnings:
+        warnings.warn(sentence, UntestedWarning, stacklevel=2)
     if report.about_lost_writes and not report.bugs:
         warnings.warn(report.about_lost_writes, UntestedWarning, stacklevel=2)
     return report

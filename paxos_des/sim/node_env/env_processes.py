@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from simpy import Event, Interrupt, Process
 
 from paxos_des.errors import mismatch, refuse, short_repr
+from paxos_des.node import Node
+from paxos_des.node.runtime.porting_advice import wrong_yield
 from paxos_des.node.wait_events import WaitEvent
 from paxos_des.sim.node_env.name_pool import NamePool
 from paxos_des.sim.node_env.tracebacks import at_yield
@@ -149,13 +151,18 @@ class EnvProcesses:
         elif isinstance(event, Event) and event.env is env:
             env.receives.note_yielded(event)
         else:
-            refuse(at_yield(TypeError(_describe_wrong_yield(info.name, event)), info.steps))
+            message = _describe_wrong_yield(env._runtime.node, info.name, event)
+            refuse(at_yield(wrong_yield(message, event), info.steps))
         return event
 
 
-def _describe_wrong_yield(name: str, yielded: object) -> str:
+def _describe_wrong_yield(node: Node, name: str, yielded: object) -> str:
     if isinstance(yielded, Event):
         return mismatch(name, "an event of this node's self.env", "one from another environment")
+    if isinstance(yielded, GeneratorType) and yielded.__name__ == "receive":
+        expected = "an event: your receive() hides Node.receive, so rename it"
+        if getattr(node.receive, "__code__", None) is yielded.gi_code:
+            return mismatch(name, expected, "the generator receive()")
     if isinstance(yielded, GeneratorType):
         expected = "an event: use `yield from` or self.env.process()"
         return mismatch(name, expected, f"the generator {yielded.__name__}()")

@@ -55,7 +55,8 @@ class Receives:
             inbox.note_wanted(receive)
         self.new[id(receive)] = receive
         if receive.timeout is not None:
-            expiry = receive.expiry = Timeout(receive.env, timeout_seconds(receive.timeout))
+            delay = timeout_seconds(receive.timeout) * receive.env.units_per_second
+            expiry = receive.expiry = Timeout(receive.env, delay)
             expiry.callbacks.append(partial(self._expire, receive))
 
     def note_yielded(self, event: Event) -> None:

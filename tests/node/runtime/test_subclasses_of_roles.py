@@ -78,9 +78,9 @@ class Shares(Leader):
     seen = []  # noqa: RUF012 - the mistake
 
 
-class CountsMilliseconds(Acceptor):
+class CountsBackwards(Acceptor):
     def on_start(self):
-        self.set_timer(Timer("mine"), 50_000)
+        self.set_timer(Timer("mine"), -1)
 
 
 MISTAKES = {
@@ -88,7 +88,7 @@ MISTAKES = {
     Returns: "a handler that returns nothing",
     ReturnsFromTimer: "a handler that returns nothing",
     Shares: "that all nodes share",
-    CountsMilliseconds: "times are in seconds",
+    CountsBackwards: "a time from 0 s",
 }
 
 

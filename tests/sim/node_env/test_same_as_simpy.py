@@ -1,5 +1,6 @@
 """Generated SimPy programs log the same events at the same times in a node as on stock SimPy."""
 
+from operator import iadd, setitem
 from random import Random
 
 import pytest
@@ -9,14 +10,28 @@ from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 
-TICK = 1 / 64  # exact both as a float and in microseconds, so that ties are the same
+DELAYS = {
+    "binary": lambda random: random.randrange(5) / 64,
+    "decimal": lambda random: random.randrange(5) / 10,  # 0.1 + 0.2 is later than 0.3
+    "thirds": lambda random: random.randrange(5) / 3,  # their rounding errors add up
+    "arbitrary": lambda random: random.random() * random.choice([0, 1e-7, 1e-5, 1, 1]),
+    "integer": lambda random: random.randrange(5),
+}
 DEPTH_MAX = 2
+WAYS_TO_ADD = (
+    lambda callbacks, new: callbacks.append(*new),
+    lambda callbacks, new: callbacks.insert(0, *new),
+    lambda callbacks, new: callbacks.extend(new),
+    lambda callbacks, new: setitem(callbacks, slice(0, 0), new),
+    iadd,
+)
 
 
 class Program:
     """All processes draw from one generator, so any change of order changes the rest of the log."""
 
-    def __init__(self, env, seed, sleep):
+    def __init__(self, env, seed, sleep, delay):
+        self.start, self.delay = env.now, lambda: delay(self.random)
         self.env, self.random, self.sleep, self.log = env, Random(seed), sleep, []  # noqa: S311
         self.processes, self.old_events, self.signal = [], [], env.event()
         self.stores = [simpy.Store(env, 2), simpy.PriorityStore(env), simpy.FilterStore(env)]
@@ -35,6 +50,7 @@ class Program:
 
     def work(self, name, depth):
         actions = [self.wait, self.wait, self.hold, self.take, self.notify, self.interrupt]
+        actions += [self.meet_deadline]
         actions += [self.join] if depth < DEPTH_MAX else []
         for _ in range(6):
             action = self.random.choice(actions)
@@ -49,7 +65,7 @@ class Program:
         return name
 
     def timeout(self):
-        return self.env.timeout(self.random.randrange(5) * TICK, self.random.randrange(100))
+        return self.env.timeout(self.delay(), self.random.randrange(100))
 
     def event(self, depth=0):  # noqa: PLR0911 - one for each kind
         kind = self.random.randrange(9 if depth < DEPTH_MAX else 7)
@@ -62,7 +78,7 @@ class Program:
         if kind == 3:
             return self.random.choice([self.tank.put, self.tank.get])(2) | self.timeout()
         if kind == 4:
-            return self.env.any_of([self.sleep(self.random.randrange(4) * TICK)])
+            return self.env.any_of([self.sleep(self.delay())])
         if kind < 7:
             self.old_events.append(self.timeout())
             return self.old_events[-1]
@@ -72,6 +88,12 @@ class Program:
     def wait(self, _):
         result = yield self.event()
         return list(result.values()) if hasattr(result, "values") else result
+
+    def meet_deadline(self, _):
+        start, delay = self.env.now, self.delay()
+        yield self.env.timeout(delay)
+        assert self.env.now == start + delay
+        return repr(self.env.now) if type(delay) is int else None
 
     def hold(self, _):
         if self.random.randrange(3):
@@ -95,7 +117,8 @@ class Program:
         self.old_events.append(self.timeout())
         event = self.random.choice(self.old_events)
         if not event.processed:
-            event.callbacks.append(lambda event: self.log.append((self.env.now, event.value)))
+            callbacks = [lambda event: self.log.append((self.env.now, event.value))]
+            self.random.choice(WAYS_TO_ADD)(event.callbacks, callbacks)
         yield self.timeout()
 
     def interrupt(self, _):
@@ -110,7 +133,7 @@ class Program:
             child = self.env.process(self.fail())
             child.defused = True
         elif kind == 1:
-            child = yield start_delayed(self.env, self.work("late", depth + 1), TICK)
+            child = yield start_delayed(self.env, self.work("late", depth + 1), 1)
         else:
             child = self.spawn(depth + 1)
         if kind == 2:
@@ -137,18 +160,21 @@ class WithRun(Node):
 
 
 @pytest.mark.parametrize("base", [WithProcess, WithStartProcess, WithRun])
-def test_generated_programs_behave_as_on_stock_simpy(base):
-    programs = []
+@pytest.mark.parametrize("unit", [None, "10ms"])
+@pytest.mark.parametrize("delays", DELAYS)
+def test_generated_programs_behave_as_on_stock_simpy(base, unit, delays):
+    programs, first = [], 10_000 * len(base.__name__) + 5_000 * bool(unit)
 
-    class Host(base):
+    class Host(base, time_unit=unit):
         def main(self):
-            programs.append(Program(self.env, len(programs), self.sleep))
+            sleep = self.env.timeout if unit else self.sleep  # `sleep` always takes seconds
+            programs.append(Program(self.env, first + len(programs), sleep, DELAYS[delays]))
             return programs[-1].main()
 
-    scenario = Scenario(protocol=Host, nodes=1, requests=0, stop_when="horizon", horizon="60s")
-    for seed in range(sized(ci=100, full=2_000)):
+    scenario = Scenario(protocol=Host, nodes=1, requests=0, stop_when="horizon", horizon="1h")
+    for seed in range(sized(ci=10, full=300)):
         env = simpy.Environment()
-        stock = Program(env, seed, env.timeout)
+        stock = Program(env, first + seed, env.timeout, DELAYS[delays])
         env.process(stock.main())
         env.run()
 

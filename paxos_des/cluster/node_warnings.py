@@ -1,0 +1,82 @@
+"""Warnings about what the nodes of a finished run were left waiting for."""
+
+from collections.abc import Iterator
+
+import simpy
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.node import Receive, Request
+from paxos_des.node.runtime.inbox import Inbox
+from paxos_des.node.runtime.runtime import Runtime
+from paxos_des.sim.describe import format_duration
+
+COMMON_SHARE = 0.25
+"""A search or a test repeats a warning only if this share of its runs has it. In a few runs, faults
+alone can make a correct process miss its messages."""
+
+
+def node_warnings(cluster: Cluster) -> dict[str, str]:
+    """Return the warnings by subject. They name classes, not nodes, so that runs can be counted."""
+    roster, found = cluster.roster, {}
+    if roster.has_long_timer:
+        found["long timer"] = (
+            f"a timeout never fires, because it is longer than the horizon of "
+            f"{format_duration(roster.horizon_us)}: times are in seconds (raise horizon, or give "
+            "self.env a shorter unit with the class keyword time_unit)"
+        )
+    is_inactive = None in (roster.first_contact_us, roster.first_learned_us)
+    for name in roster.names:
+        runtime = roster.runtimes[name]
+        owner = type(runtime.node).__name__
+        if runtime.inbox is not None and runtime.inbox.bypassed_us:
+            for kind in _starved_of(cluster, runtime, runtime.inbox):
+                handler = "on_request" if kind is Request else "on_message"
+                found[f"{owner} {kind.__name__}"] = (
+                    f"a process of {owner} waits for {kind.__name__} in vain: {handler} takes each "
+                    f"message that arrives while no process is waiting (remove {handler}, or let "
+                    "it put messages in a Store that the process reads)"
+                )
+        if is_inactive and runtime.has_made_node and _has_unrun_environment(runtime.node):
+            found[f"{owner} environment"] = (
+                f"nothing runs the simpy.Environment that {owner} has created: remove it, and "
+                "start its processes in the self.env that the node already has"
+            )
+    return found
+
+
+def _starved_of(cluster: Cluster, runtime: Runtime, inbox: Inbox) -> Iterator[type]:
+    """Yield the types of message that a handler has taken from a process.
+
+    A handler may be meant to take the surplus, such as late votes. So either no process of this
+    class has received anything that it asks for, or one is blocked half a run after the message.
+    """
+    received: set[type] = set()
+    for other in cluster.roster.runtimes.values():
+        if other.inbox is not None and type(other.node) is type(runtime.node):
+            received |= other.inbox.received
+    unfed = [
+        types
+        for types in inbox.checked_types
+        if not any(issubclass(kind, types or object) for kind in received)
+    ]
+    blocked = [wait.types for wait, _ in inbox.waiting.values() if _is_unlimited(wait)]
+    for kind, taken_us in inbox.bypassed_us.items():
+        wanted = unfed + blocked if 2 * taken_us < cluster.env.now else unfed
+        if any(issubclass(kind, types or object) for types in wanted):
+            yield kind
+
+
+def _is_unlimited(wait: Receive) -> bool:
+    """Return whether a `receive` has no timeout and is not part of a condition."""
+    owners = (getattr(one, "__self__", None) for one in (wait.callbacks if wait.is_bound else ()))
+    return wait.timeout is None and all(isinstance(owner, simpy.Process) for owner in owners)
+
+
+def _has_unrun_environment(node: object) -> bool:
+    """Return whether a node, or a model that it holds, has an environment that never started."""
+    for value in vars(node).values():
+        attributes = vars(value) if type(value).__dictoffset__ else {}
+        env = attributes.get("env", value)
+        if type(env) is simpy.Environment and env.now == env.peek() == 0:
+            return True
+    return False

@@ -1,0 +1,108 @@
+"""Recognizes a custom protocol that is idle until the faults have ended, so that they test nothing.
+
+The built-in scenarios suit timeouts of a few hundred milliseconds. Many SimPy models count in
+whole numbers instead, which become seconds.
+"""
+
+from collections import Counter
+from typing import NamedTuple
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.node.runtime.own_methods import calls
+from paxos_des.node.runtime.roster import Roster
+from paxos_des.node.time_unit import time_unit_us
+from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.event_kinds import event_of_call
+
+IDLE_SHARE = 0.9
+"""A protocol is idle if it is so in this share of the runs. A random timeout is sometimes short."""
+USUAL_START_US = 500_000
+"""The advice scales time until the protocol starts within the length of the longest usual fault."""
+
+
+class Start(NamedTuple):
+    """When the nodes of a run began to work. If they never did, it is a lower bound."""
+
+    time_us: int
+    env_users: tuple[type, ...]  # the classes that have used `self.env`
+
+
+def start_of(cluster: Cluster) -> Start | None:
+    """Return when a finished run started; None if more time would not have helped."""
+    roster = cluster.roster
+    decided = [at for at in (roster.first_learned_us, roster.first_reply_us) if at is not None]
+    # Nodes may greet each other or forward requests long before the timeout that starts their work.
+    contact_us = roster.first_timed_contact_us or roster.first_contact_us
+    if contact_us is None:
+        start_us = min(decided) if decided else _next_timer_us(cluster)
+    elif decided and (roster.first_reply_us is not None or contact_us != roster.first_contact_us):
+        start_us = min(contact_us, max(decided))
+    else:  # a value that a node learns on its own does not test the protocol
+        start_us = contact_us
+    return None if start_us is None else Start(start_us, _env_users(roster))
+
+
+def _next_timer_us(cluster: Cluster) -> int | None:
+    """Return when the next timer is due, unless the nodes are meant to work without messages."""
+    names, classes = cluster.roster.names, cluster.protocol.classes
+    has_woken = any(cluster.machines[name].last_timer_us >= 0 for name in names)
+    if has_woken and not (len(names) > 1 and any(calls(kind, "send") for kind in classes)):
+        return None
+    times_us = []
+    for call in cluster.env.calls():
+        event = event_of_call(call)
+        if event is not None and event.kind == "timer" and event.node in names:
+            times_us.append(call[0])
+    return min(times_us, default=None)
+
+
+def _env_users(roster: Roster) -> tuple[type, ...]:
+    return tuple({type(one.node): None for one in roster.runtimes.values() if one.node_env})
+
+
+def why_idle(start: Start | None, scenario: Scenario) -> str | None:
+    """Return advice if a run started only after the faults of a scenario, or after its horizon."""
+    if start is None:
+        return None
+    nemesis, start_us = scenario.nemesis, start.time_us
+    end_us = scenario.horizon_us if nemesis is None else nemesis.until_us
+    if start_us < end_us:
+        return None
+    subject = "the run" if nemesis is None else "the faults"
+    finding = f"the protocol was idle until {subject} had ended at {format_duration(end_us)}"
+    return f"{finding}: {_advice(start.env_users, start_us, has_nemesis=nemesis is not None)}"
+
+
+def _advice(env_users: tuple[type, ...], start_us: int, *, has_nemesis: bool) -> str:
+    factor = 1
+    while start_us > factor * USUAL_START_US:
+        factor *= 10
+    usual = Scenario.named("own")
+    assert usual.nemesis is not None
+    times_us = (usual.horizon_us, usual.nemesis.until_us, usual.nemesis.every_us)
+    horizon, until, every, *lasts = (
+        unparse_duration(factor * time_us) for time_us in (*times_us, *usual.nemesis.lasts_us)
+    )
+    keys = f"horizon={horizon}"
+    if has_nemesis:
+        keys += f', nemesis.until={until}, nemesis.every={every} and nemesis.lasts=["{lasts[0]}",'
+        keys += f'"{lasts[1]}"]'
+    if factor == 1:
+        return f"set {keys}"
+    if not env_users:
+        return f"shorten its timers, which are in seconds, or set {keys}"
+    classes = " and ".join(
+        f"`class {kind.__name__}({', '.join(base.__name__ for base in kind.__bases__)}, "
+        f'time_unit="{unparse_duration(max(1, time_unit_us(kind) // factor))}")`'
+        for kind in env_users
+    )
+    return f"shorten the unit of self.env with {classes}, or set {keys}"
+
+
+def common_reason(reasons: Counter[str], runs: int) -> str | None:
+    """Return the most frequent result of `why_idle`, if nearly all runs have one."""
+    if not runs or reasons.total() < IDLE_SHARE * runs:
+        return None
+    return max(sorted(reasons), key=reasons.__getitem__)

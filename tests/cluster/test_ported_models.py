@@ -1,0 +1,289 @@
+"""Models from plain SimPy: other time scales, and the leftovers of a port."""
+
+import json
+import re
+import sys
+import warnings
+from typing import NamedTuple
+
+import pytest
+import simpy
+from hypothesis import given, settings
+
+from paxos_des import Failure, Node, Scenario, fuzz, simulate
+from paxos_des.errors import InputError
+from paxos_des.testing import assert_histories_agree, runs, scenarios
+
+
+class Ping(NamedTuple):
+    number: int = 0
+
+
+def run_of(protocol, **keys):
+    """Return a short run without faults, and its warnings."""
+    usual = {"nodes": 2, "requests": 0, "stop_when": "horizon", "horizon": "1s", "delay": "1ms"}
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        run = simulate(Scenario(protocol=protocol, **usual | keys))
+    return run, "\n".join(str(one.message) for one in caught)
+
+
+def with_process(function, start="env.process", **members):
+    def on_start(self):
+        (self.env.process if start == "env.process" else self.start_process)(function(self))
+
+    methods = {"run": function} if start == "run" else {"on_start": on_start}
+    return type("Ported", (Node,), methods | members)
+
+
+def test_the_time_unit_is_inherited_and_applies_only_to_the_environment():
+    log = []
+
+    class Base(Node, time_unit="10ms"):
+        time_unit = 7  # the model's own
+
+    class Member(Base):
+        def run(self):
+            for wait in (self.env.timeout, self.sleep, lambda after: self.receive(timeout=after)):
+                yield wait(2)
+                log.append((self.env.now, self.now))
+
+    run_of(Member, nodes=1, horizon="5s")
+
+    assert log == [(2, 0.02), (202, 2.02), (402, 4.02)]
+
+
+@pytest.mark.parametrize("unit", [0.01, "10", "0s", "-1ms", "0.5us"])
+def test_a_wrong_time_unit_is_refused(unit):
+    with pytest.raises(InputError, match="time_unit of Member: expected a positive duration"):
+        type("Member", (Node,), {}, time_unit=unit)
+
+
+@pytest.mark.parametrize("kinds", [None, ["pause", "clock-rate", "clock-jump", "crash"]])
+def test_a_timeout_never_ends_early_while_messages_arrive(kinds):
+    def read(node, *_):
+        assert node.env.now >= vars(node).get("latest", 0)
+        node.latest = node.env.now
+
+    def wait(node, delays):
+        while True:
+            deadline = node.env.now + (delay := node.random.choice(delays))
+            timeout = node.env.timeout(delay)
+            while not timeout.processed:
+                yield timeout | node.receive()
+                read(node)
+            assert node.env.now >= deadline if kinds else node.env.now == deadline
+            node.send(node.peers, Ping())
+
+    def main(node):
+        yield node.env.all_of(node.env.process(wait(node, [one / 3000, 0.001])) for one in (1, 2))
+
+    nemesis = kinds and {"kinds": kinds, "every": "3ms", "lasts": ["1ms", "3ms"], "until": "40ms"}
+    run, _ = run_of(with_process(main), nemesis=nemesis, horizon="50ms", delay="1us")
+
+    assert not run.violations
+    assert run.stats.events > 200
+
+
+LONG_WAITS = {
+    "timeout": lambda node, delay: node.env.timeout(delay),
+    "sleep": lambda node, delay: node.sleep(delay),
+    "receive": lambda node, delay: node.receive(timeout=delay),
+}
+
+
+@pytest.mark.parametrize("delay", [15, sys.maxsize])
+@pytest.mark.parametrize("start", ["env.process", "run"])
+@pytest.mark.parametrize("wait", LONG_WAITS)
+def test_a_wait_beyond_the_horizon_never_ends(wait, start, delay):
+    def monitor(node):
+        yield LONG_WAITS[wait](node, delay)
+        raise AssertionError
+
+    protocol = with_process(monitor, start)
+    run, warned = run_of(protocol)
+
+    assert not run.violations
+    assert ("longer than the horizon of 1 s" in warned) == (delay == 15)
+    assert "times are in seconds" in run_of(protocol, timer_rules="v1")[0].first_violation.message
+
+
+class RecordsTime(Node):
+    def run(self):
+        yield self.env.timeout(self.nodes.index(self.name) / 3)
+        self.learned(0, self.env.now)
+
+
+def test_a_failure_that_was_saved_with_rounded_times_keeps_its_digest(tmp_path):
+    old, file = run_of(RecordsTime, timer_rules="v1")[0], tmp_path / "old.json"
+    old.save(file)
+    saved = json.loads(file.read_text())
+    del saved["scenario"]["timer_rules"], saved["checksum"]
+    file.write_text(json.dumps(saved))
+
+    assert old.leader_histories["node-1"][0] == 0.333333
+    assert Failure.load(file).replay().digest == saved["digest"] != run_of(RecordsTime)[0].digest
+
+
+class Slow(Node):
+    params = {"after": 10, "polls": False, "greets": False, "chats": False}  # noqa: RUF012
+
+    def on_start(self):
+        if self.params["greets"]:
+            self.send(self.peers, Ping(0))
+        self.env.process(self.elect())
+
+    def elect(self):
+        for _ in range(steps := 10 if self.params["polls"] else 1):
+            yield self.env.timeout(self.params["after"] / steps)
+            if self.params["chats"]:
+                self.send(self.peers, Ping(0))
+        self.send(self.peers, Ping(1))
+
+    def on_message(self, _, message):
+        if message.number:
+            self.learned(0, "elected")
+
+
+def search(protocol, **keys):
+    return fuzz("own", 4, protocol=protocol, jobs=1, **keys)
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize("params", [{"greets": True}, {"after": 150}, {"after": 50, "polls": True}])
+def test_a_search_of_an_idle_protocol_is_unknown_and_its_advice_works(params):
+    report = search(Slow, params=params)
+
+    assert report.verdict == "unknown"
+    unit = re.search(r'time_unit="(\w+)"', report.idle)[1]
+    assert search(type("Quick", (Slow,), {}, time_unit=unit), params=params).verdict == "ok"
+    keys = dict(re.findall(r"([\w.]+)=(\d\w+)", report.idle))
+    assert search(Slow, params=params, **keys).verdict == "ok"
+
+
+def test_a_busy_protocol_that_decides_late_is_not_idle():
+    assert search(Slow, params={"polls": True, "chats": True}).verdict == "ok"
+
+
+@pytest.mark.parametrize("after", [10, 0.1])
+def test_hypothesis_warns_of_an_idle_protocol(after):
+    @settings(max_examples=3)
+    @given(runs(scenarios(protocol=Slow, params={"after": after})))
+    def agrees(run):
+        assert_histories_agree(run)
+
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        agrees()
+
+    assert any("was idle" in str(one.message) for one in caught) == (after == 10)
+
+
+class Model:
+    def __init__(self, env):
+        self.env = env
+        self.action = env.process(self.run())
+
+    def run(self):
+        yield self.env.timeout(0.1)
+        self.learned(0, self.action.is_alive)
+
+
+class Inherits(Model, Node):
+    def __init__(self):
+        super().__init__(self.env)
+
+
+class Annotates(Node):
+    env: simpy.Environment
+
+    def on_start(self):
+        self.env.timeout(0.1).callbacks.append(lambda _: self.learned(0, value=True))
+
+
+@pytest.mark.parametrize("protocol", [Inherits, Annotates])
+def test_a_model_may_assign_or_annotate_env(protocol):
+    run, _ = run_of(protocol)
+
+    assert run.ok
+    assert [event["value"] for event in run.trace if event["event"] == "learn"] == [True, True]
+
+
+TRESPASSES = [
+    lambda other: other.env.timeout(1),
+    lambda other: other.inbox.put(Ping()),
+    lambda other: other.signal.succeed(),
+    lambda other: other.process.interrupt(),
+]
+
+
+@pytest.mark.parametrize("trespass", TRESPASSES)
+def test_using_another_nodes_environment_is_reported_at_that_line(trespass):
+    everyone = {}
+
+    def main(node):
+        everyone[node.name], node.process = node, node.env.active_process
+        node.inbox, node.signal = simpy.Store(node.env), node.env.event()
+        yield node.env.timeout(0.1)
+        trespass(everyone[node.peers[0]])
+
+    violation = run_of(with_process(main))[0].first_violation
+
+    assert "node-0 uses the environment of node-1" in violation.message
+    assert violation.line.number == trespass.__code__.co_firstlineno
+
+
+def yields_send(node):
+    yield node.send(node.peers, Ping())
+
+
+def stops(node):
+    yield node.env.timeout(0.1)
+    raise simpy.core.StopSimulation
+
+
+def receive(node):
+    yield node.receive()
+
+
+@pytest.mark.parametrize(
+    ("protocol", "advice"),
+    [
+        (type("Arguments", (Model, Node), {}), "use self.env, self.name, self.nodes and params"),
+        (with_process(yields_send), "`send` needs no `yield`"),
+        (with_process(yields_send, "run"), "`send` needs no `yield`"),
+        (with_process(yields_send, "start_process"), "`send` needs no `yield`"),
+        (with_process(lambda _: None), "call the function directly"),
+        (with_process(receive, receive=receive), "your receive() hides Node.receive"),
+        (with_process(stops), "remove StopSimulation and set stop_when"),
+    ],
+)
+def test_the_first_errors_of_a_port_say_what_to_do(protocol, advice):
+    assert advice in str(run_of(protocol)[0].first_violation)
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+def test_an_environment_that_nothing_runs_gets_a_warning(is_own):
+    class Wrapper(Node):
+        def on_start(self):
+            self.member = Model(simpy.Environment() if is_own else self.env)
+            self.member.learned = self.learned
+
+    assert ("nothing runs the simpy.Environment" in run_of(Wrapper)[1]) == is_own
+
+
+@pytest.mark.parametrize("start", ["env.process", "start_process"])
+@pytest.mark.parametrize(
+    ("naps", "timeout", "starves"),
+    [((0.1,), None, True), ((0.1,), 0.1, True), ((0, 0.1), None, True), ((0, 0), None, False)],
+)
+def test_a_process_that_on_message_starves_gets_a_warning(start, naps, timeout, starves):
+    def ask(self):
+        for nap in naps:
+            for _ in range(2):  # the handler may take the surplus
+                self.send(self.name, Ping())
+            yield self.sleep(nap)
+            yield self.receive(Ping, timeout=timeout)
+            yield self.sleep(0.1)
+
+    _, warned = run_of(with_process(ask, start, ask=ask, on_message=lambda *_: None))
+
+    assert ("waits for Ping in vain: on_message takes" in warned) == starves
