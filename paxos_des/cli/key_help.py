@@ -8,8 +8,8 @@ import inspect
 from itertools import pairwise
 from typing import NamedTuple
 
-from paxos_des.paxos import MULTI_PAXOS
 from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
+from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 
 KEY_GROUPS = {
     "The cluster": "acceptors quorums leaders protocol nodes params name",
@@ -46,9 +46,10 @@ class KeyHelp(NamedTuple):
 
 def described_keys() -> dict[str, KeyHelp]:
     """Return the help for every key, including the keys that only old files need."""
-    fields = declared_keys(CommonKeys, MULTI_PAXOS.settings_type)
+    paxos_settings = protocol_named(DEFAULT_PROTOCOL).settings_type
+    fields = declared_keys(CommonKeys, paxos_settings)
     defaults = format_keys({name: field.default for name, field in fields.items()})
-    paxos_texts = attribute_docs(MULTI_PAXOS.settings_type)
+    paxos_texts = attribute_docs(paxos_settings)
     texts = attribute_docs(CommonKeys) | paxos_texts
     return {
         key: KeyHelp(default, texts[name], name in paxos_texts)
