@@ -145,14 +145,14 @@ class Gone(Message, frozen=True, gc=False):
 
 
 class Renew(Message, frozen=True, gc=False):
-    """Asks an acceptor to promise no other ballot for some time. `number` counts requests."""
+    """Requests a lease: the acceptor must promise no other ballot while it lasts."""
 
     ballot: Ballot
     number: int
 
 
 class Granted(Message, frozen=True, gc=False):
-    """Grants a lease."""
+    """Grants the lease that the `Renew` with the same `number` requested."""
 
     ballot: Ballot
     number: int
