@@ -53,6 +53,12 @@ class Writes(Node):
         yield self.env.event()
 
 
+class ReadsTime(Node):
+    def run(self):
+        yield self.env.timeout(1 / 300)
+        assert self.env.now == 1 / 300
+
+
 class ReadsEarly(Acceptor):
     def __init__(self, *arguments, **keywords):
         self.was_empty = not self.storage.get("votes")
@@ -102,6 +108,10 @@ def a_crash_outlasts_its_duration(keys):
         {"at": "10ms", "crash": "node-0", "when": "before-durable", "duration": "5ms"},
     ]
     return fails(PEERS | keys, protocol=Writes, faults=faults, fsync="1ms", horizon="200ms")
+
+
+def the_time_is_rounded(keys):
+    return fails(PEERS | keys, protocol=ReadsTime)
 
 
 def storage_is_empty_in_init(keys):
@@ -158,6 +168,7 @@ SYMPTOMS = [
     ("default_random", nodes_draw_the_same_numbers),
     ("inbox_rules", an_early_message_is_an_error),
     ("crash_rules", a_crash_outlasts_its_duration),
+    ("timer_rules", the_time_is_rounded),
     ("role_rules", storage_is_empty_in_init),
     ("mutant_rules", a_mutant_has_a_second_bug),
     ("mutant_rules", a_mutant_is_used_with_unsuitable_quorums),
