@@ -1,7 +1,7 @@
 """How the messages of checks show values."""
 
 from paxos_des.node.runtime.commands import Batch, Command
-from paxos_des.node.values.equality import value_key
+from paxos_des.node.values.equality import CONTENT, value_key
 from paxos_des.node.values.requests import describe_request, request_in_data
 
 
@@ -20,7 +20,7 @@ def describe_value(value: object) -> str:
             text = f"{{{', '.join(map(describe_value, items))}}}"
         case {"$type": str(name), **fields}:
             parts = (f"{field}={describe_value(part)}" for field, part in fields.items())
-            text = f"{name}({', '.join(parts)})"
+            text = f"{name}({', '.join(parts).removeprefix(f'{CONTENT}=')})"
         case dict():
             parts = (f"{key!r}: {describe_value(part)}" for key, part in value.items())
             text = f"{{{', '.join(parts)}}}"

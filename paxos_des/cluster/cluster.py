@@ -1,6 +1,7 @@
 """The cluster of one run: machines, the network between them, and the faults."""
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial, wraps
 from operator import itemgetter
@@ -101,6 +102,15 @@ def prepare(scenario: Scenario) -> PreparedScenario:
 @once_per_scenario
 def forbidden_calls(scenario: Scenario) -> ForbiddenCalls:
     return ForbiddenCalls(scenario.protocol)
+
+
+_NO_CONTEXT = nullcontext()
+
+
+@once_per_scenario
+def _constructor_context(scenario: Scenario) -> AbstractContextManager[None]:
+    """Return the context for creating a user's roles, whose `__init__` may draw random numbers."""
+    return ForbiddenCalls(scenario.protocol, only_diverts=True)
 
 
 def assumptions_of(
@@ -212,8 +222,9 @@ class Cluster:
         self.roster.watches_sends = self.roster.links is not None or bool(protocol.kinds)
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         create = partial(builder.make_node, self, prepared.client_config)
-        for name in scenario.node_names:
-            self._add(name, partial(create, name))
+        with _constructor_context(scenario) if protocol.has_own_roles else _NO_CONTEXT:
+            for name in scenario.node_names:
+                self._add(name, partial(create, name))
         self.processors = {
             name: self.machines[name].use_processor(*costs)
             for name, costs in prepared.costs.items()

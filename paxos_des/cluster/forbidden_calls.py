@@ -2,7 +2,8 @@
 
 While a user's protocol runs, they are replaced in their own modules, and in the user's modules that
 import them by name. Only calls from the user's modules fail. A `Program` may call them,
-as it gets simulated results.
+as it gets simulated results. The functions of `random` and `numpy.random` work inside a node: see
+`node_random`.
 """
 
 import os
@@ -19,6 +20,7 @@ from threading import RLock, get_ident
 from types import ModuleType
 from typing import Any, NamedTuple
 
+from paxos_des.cluster.node_random import DIVERSIONS, running_generators
 from paxos_des.errors import refuse
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.user_code import user_modules
@@ -78,15 +80,18 @@ class _StandardGuards(NamedTuple):
 
 
 class ForbiddenCalls:
-    """What to replace while a protocol runs; nothing if it is part of this package."""
+    """What to replace while a protocol runs; nothing if it is part of this package. With
+    `only_diverts`, no call fails.
+    """
 
-    def __init__(self, protocol: str) -> None:
+    def __init__(self, protocol: str, *, only_diverts: bool = False) -> None:
         self._modules = list(map(vars, user_modules(protocol).values()))
-        self._callers = frozenset(map(id, self._modules))
+        self._callers = frozenset(() if only_diverts else map(id, self._modules))
         self._find_guards()
 
     def _find_guards(self) -> None:
         self._standard, guards = _standard_guards() if self._modules else _StandardGuards((), {})
+        guards = guards | DIVERSIONS.numpy_functions() if guards else guards
         self._imported: list[tuple[Namespace, str, Any]] = []
         for names in self._modules:
             if not guards.keys().isdisjoint(map(_address, filter(callable, names.values()))):
@@ -99,6 +104,8 @@ class ForbiddenCalls:
             if any(map(_ModuleGuards.is_mocked_differently, self._standard)):
                 self._find_guards()
             self._install()
+            if not _RUNNING:
+                DIVERSIONS.install()
             _INSTALLED[self] = None
             _RUNNING.append((get_ident(), self._callers))
 
@@ -109,6 +116,7 @@ class ForbiddenCalls:
                 for calls in _INSTALLED:
                     calls._remove()
                 _INSTALLED.clear()
+                DIVERSIONS.remove()
 
     def _install(self) -> None:
         for names, name, guard in self._imported:
@@ -161,10 +169,14 @@ def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Call
     """Return a function that does the same, but raises an error if a running protocol calls it."""
     real = (function,)  # a `Program` replaces no function in a tuple
 
+    is_draw = module is random and isinstance(getattr(function, "__self__", None), random.Random)
+
     @wraps(function)
     def guard(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has them
         if (activity := program_hooks().activity()) in ("running", "ending"):
             return getattr(vars(module)[name], "simulated", real[0])(*arguments, **options)
+        if is_draw and (generators := running_generators()):
+            return generators.call(random.Random, name, arguments, options)
         is_allowed = activity == "importing" or IN_SIGNAL_HANDLER.get()
         is_allowed = is_allowed or (name == "uuid8" and _has_all_blocks(*arguments, **options))
         caller = id(sys._getframe(1).f_globals)

@@ -4,14 +4,14 @@ The key of a choice has only the numbers and texts of a message. So it tells two
 different ballots apart by counting them, which says nothing to a reader.
 """
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Collection, Iterable
 from enum import Enum
 
 from paxos_des.errors import printable
 from paxos_des.names import NodeId, is_of_package
 from paxos_des.node.values import fields_of
-from paxos_des.node.values.encoding import message_identity, to_json
+from paxos_des.node.values.encoding import message_fields, message_identity, to_json
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.choices import ChoiceKey, canonical_json
 from paxos_des.sim.describe import describe_field, describe_sent
@@ -19,6 +19,7 @@ from paxos_des.sim.events import SendEvent
 
 _FIELD_MAX, _ITEMS_MAX = 32, 4
 """Characters and items of a field that is shown as a whole."""
+_COLLECTIONS = (tuple, list, deque, dict, set, frozenset)
 
 
 class SentWords:
@@ -48,10 +49,9 @@ class SentWords:
 
 def _content(message: object) -> str:
     """Return the identity of a message with those of its other fields that are short."""
-    kind: type = type(message)
     what = message_identity(message)
-    for name in fields_of(kind)[0] or ():
-        if name not in what and (words := _brief(getattr(message, name))):
+    for name, part in message_fields(message).items():
+        if name not in what and (words := _brief(part)):
             what[name] = words
     return canonical_json(what)
 
@@ -61,8 +61,8 @@ def _brief(value: object) -> str:
     if isinstance(value, Enum):
         return str(value.name)
     kind: type = type(value)
-    is_plain = fields_of(kind)[0] is None and not isinstance(value, str | bytes)
-    items = len(value) if is_plain and isinstance(value, Collection) else 0
+    is_plain = fields_of(kind)[0] is None
+    items = len(value) if is_plain and isinstance(value, _COLLECTIONS) else 0
     if items <= _ITEMS_MAX and len(words := describe_field(to_json(value))) <= _FIELD_MAX:
         return printable(words)
     return f"({pluralize(items, 'item')})" if items else ""

@@ -69,7 +69,7 @@ _encode = msgspec.json.Encoder().encode
 def _size(record: Write) -> int:
     try:
         return HEAD_BYTES + len(_encode(record))
-    except (OverflowError, TypeError):  # a dict of a user's, with keys that are no texts
+    except (OverflowError, TypeError, RecursionError):  # more than msgspec handles
         return HEAD_BYTES + len(_encode(to_json(record)))
 
 

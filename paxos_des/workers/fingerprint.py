@@ -19,6 +19,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from paxos_des.errors import raise_if_from_outside
+from paxos_des.node.values.identity import written_members
 from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, versions_of
 from paxos_des.support.deferred_code import finish_lazy_imports
 
@@ -139,7 +140,9 @@ class Fingerprint:
 
 def namespace_of(owner: type | ModuleType) -> dict[str, Any]:
     """Return the attributes of a class or module, without those that Python keeps for itself."""
-    return {name: value for name, value in vars(owner).items() if name not in _CACHES}
+    return {
+        name: value for name, value in written_members(vars(owner)).items() if name not in _CACHES
+    }
 
 
 def _parts_of_instance(one: Any) -> Iterator[object]:  # noqa: ANN401 - likewise

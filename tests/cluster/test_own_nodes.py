@@ -301,9 +301,9 @@ class SendsAnObject(Node):
         self.send(self.peers, Ping(object()))
 
 
-class SendsText(Node):
+class SendsNone(Node):
     def on_request(self, request: Request) -> None:  # noqa: ARG002
-        self.send(self.peers, "ping")
+        self.send(self.peers, None)
 
 
 class Milliseconds(Node):
@@ -414,7 +414,7 @@ class HasNoText(Node):
         (Yielding, "expected a handler that does not wait, got one with yield or await"),
         (UnknownTarget, "send: expected one of node-0, node-1, node-2, got 'node-17'"),
         (SendsAnObject, "Ping.number: expected None, a bool"),
-        (SendsText, "send: expected a dataclass or a named tuple, got 'ping'"),
+        (SendsNone, "send: expected a message, such as a dict or an object, got None"),
         (Shares, "Shares.log: expected attributes that belong to one node, got a list"),
         (Foreign, "no running event loop"),
         (ChangesInPlace, "storage['log'] was changed in place"),

@@ -70,7 +70,10 @@ def test_a_wrong_call_is_the_bug_that_the_last_release_has_saved(tmp_path, monke
     released = call_in(COMPARED[-1], wrong_calls.__file__, "outcomes", cases, cwd=tmp_path)
 
     for case, old, new in zip(cases, released, outcomes(cases), strict=True):
-        assert old["gap"] or old["bug"] == new["bug"], case
+        call, value = case
+        is_new_data = value in ("1j", "np.int64(1)", "np.arange(2)")
+        is_accepted_now = not new["bug"] and (is_new_data or call == "node.send(node.peers, it)")
+        assert old["gap"] or old["bug"] == new["bug"] or is_accepted_now, case
 
 
 def functions_of_right_calls():

@@ -1,8 +1,8 @@
 """Advice and set-up do little work, and no cache hides a change to the user's code."""
 
 import os
-import random
 import re
+import secrets
 import sys
 import time
 from types import ModuleType, SimpleNamespace
@@ -103,7 +103,7 @@ def install_helper(monkeypatch, code):
     return helper
 
 
-@pytest.mark.parametrize("function", [time.time, random.random, random.shuffle])
+@pytest.mark.parametrize("function", [time.time, os.urandom, secrets.choice])
 def test_a_forbidden_function_is_noticed_after_a_module_is_changed_or_replaced(
     function, monkeypatch
 ):

@@ -121,7 +121,7 @@ def test_each_thread_has_its_own_guard():
         def on_start(self):
             has_started.set()
             may_continue.wait(WAIT_S)
-            random.random()  # noqa: S311 - it must be rejected
+            time.time()
 
     with ThreadPoolExecutor(1) as pool:
         future = pool.submit(simulate, Scenario(protocol=Dice, nodes=1))
@@ -131,7 +131,7 @@ def test_each_thread_has_its_own_guard():
             assert simulate(Scenario(protocol=Quiet)).ok
         finally:
             may_continue.set()
-        assert "random.random" in future.result().first_violation.message
+        assert "time.time" in future.result().first_violation.message
 
 
 def test_a_run_neither_revives_nor_ends_a_mock():

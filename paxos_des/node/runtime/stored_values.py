@@ -9,6 +9,7 @@ from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.storage import Storage, StoredLog, StoredMap, Write
 from paxos_des.node.values import copy_of, fields_of, same_value
 from paxos_des.node.values.classes import SCALARS
+from paxos_des.node.values.objects import LAYOUTS, is_plain_class, undeclared_attributes
 
 WATCHED_MAX = 100
 """How many stored values are looked at after each event, to see whether they changed in place."""
@@ -64,7 +65,11 @@ class WatchedValues(dict[tuple[str, Any], Any]):
             except LookupError as error:  # `heapq`, for example, calls no method of a list
                 expected = "changes only through its methods"
                 refuse_failed(error, f"storage[{item!r}]", expected, storage.get(item))
-            if not _has_same_parts(value, written) and not same_value(value, written):
+            try:
+                is_same = _has_same_parts(value, written)
+            except RecursionError:  # a cycle
+                is_same = False
+            if not is_same and not same_value(value, written):
                 what = f"storage[{item!r}]" + ("" if key is None else f"[{key!r}]")
                 message = (
                     f"{what} was changed in place, which is not written: assign it again, or use "
@@ -73,7 +78,7 @@ class WatchedValues(dict[tuple[str, Any], Any]):
                 refuse(ValueError(message))
 
 
-def _has_same_parts(value: Any, copied: Any) -> bool:
+def _has_same_parts(value: Any, copied: Any) -> bool:  # noqa: PLR0911 - one for each kind of data
     """Whether a value and its copy still consist of the same constants: a quick proof that they
     are equal.
     """
@@ -82,6 +87,8 @@ def _has_same_parts(value: Any, copied: Any) -> bool:
         return False
     if kind is tuple or kind is list:
         return len(value) == len(copied) and _are_same(value, copied)
+    if kind is not dict and LAYOUTS[kind].is_open and not _has_same_attributes(value, copied):
+        return False
     if isinstance(copied, dict):
         has_same_keys = len(value) == len(copied) and _are_same(value, copied)
         return has_same_keys and _are_same(value.values(), copied.values())
@@ -89,8 +96,17 @@ def _has_same_parts(value: Any, copied: Any) -> bool:
         return set(map(id, value)) == set(map(id, copied))
     names, _ = fields_of(kind)
     if names is None or type(value) is not kind:
-        return value is copied
-    return _are_same(*([getattr(one, name) for name in names] for one in (value, copied)))
+        return value is copied or (is_plain_class(kind) and type(value) is kind)
+    for name in names:
+        part, written = getattr(value, name), getattr(copied, name)
+        if part is not written and not _has_same_parts(part, written):
+            return False
+    return True
+
+
+def _has_same_attributes(value: object, copied: object) -> bool:
+    attributes, written = undeclared_attributes(value), undeclared_attributes(copied)
+    return not (attributes or written) or _has_same_parts(attributes, written)
 
 
 def _are_same(parts: Iterable[Any], copies: Iterable[Any]) -> bool:

@@ -27,7 +27,7 @@ class TimerNames(dict[Timer | bytes, Any]):
         if isinstance(name, Timer):
             return name
         if isinstance(name, str):
-            timer = Timer(name)
+            timer = Timer(name if type(name) is str else str.__str__(name))
         else:
             name = copy_of(name, "set_timer")
             kind = f" ({type(name).__name__})".encode()

@@ -2,24 +2,19 @@
 
 # ruff: noqa: ANN401 - data of any protocol
 
-from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable
-from copy import copy, deepcopy
+from copy import copy
 from enum import Enum
-from functools import cached_property, lru_cache
+from functools import lru_cache
 from operator import is_
 from typing import Any
 
 import msgspec
 
-from paxos_des.errors import call_for_user, refuse, short_repr
 from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of
-
-_ALLOWED = (
-    "None, a bool, an int, a float, a str, bytes, a tuple, list, dict or set of these, a "
-    "dataclass or a named tuple"
-)
+from paxos_des.node.values.object_copies import ObjectCopier, container_base, fill_container
+from paxos_des.node.values.objects import LAYOUTS, is_numpy_scalar, is_printed_class
 
 CONSTANT_STRUCTS: set[type] = set()
 """The frozen structs of this package that `IS_CONSTANT` has met. The package puts nothing into
@@ -65,24 +60,30 @@ def _is_long_constant(parts: tuple[object, ...]) -> bool:
 def _write_test(kind: Any) -> str:
     if issubclass(kind, msgspec.Struct) and is_of_package(kind) and kind.__struct_config__.frozen:
         CONSTANT_STRUCTS.add(kind)
-    if kind in CONSTANT_STRUCTS or kind in SCALARS or issubclass(kind, Enum):
+    is_scalar = kind in SCALARS or is_numpy_scalar(kind) or is_printed_class(kind)
+    if kind in CONSTANT_STRUCTS or is_scalar or issubclass(kind, Enum):
         return "True"
     if kind is tuple:
         return f"are_constant(it) if len(it) < {_LONG} else is_long_constant(it)"
     if kind is frozenset:
         return "are_constant(it)"
     names, is_frozen = fields_of(kind)
-    attributes = (one for base in kind.__mro__ for one in vars(base).values())
-    if not is_frozen or any(isinstance(one, cached_property) for one in attributes):
+    if not is_frozen or LAYOUTS[kind].cached or LAYOUTS[kind].slots:
         return "False"
     tests = [
         f"(type(part := it.{name}) in scalars or id(part) in constants or is_new_constant(part))"
         for name in names or ()
     ]
-    has_only_fields = "__dataclass_fields__" in vars(kind) and not hasattr(kind, "__post_init__")
-    if kind.__dictoffset__ and not has_only_fields:
+    if kind.__dictoffset__ and not _sets_only_fields(kind):
         tests.append("are_constant(vars(it).values())")
     return " and ".join(tests) or "True"
+
+
+def _sets_only_fields(kind: Any) -> bool:
+    """Return whether only code that `dataclass` has generated initialises a frozen class."""
+    code = getattr(vars(kind).get("__init__"), "__code__", None)
+    is_generated = code is not None and "__dataclass_builtins_object__" in code.co_freevars
+    return is_generated and not hasattr(kind, "__post_init__")
 
 
 _IN_TESTS = {
@@ -94,7 +95,7 @@ IS_CONSTANT = FunctionsByClass(_write_test, **_IN_TESTS)
 IS_CONSTANT_MESSAGE = FunctionsByClass(
     lambda kind: "False" if fields_of(kind)[0] is None else _write_test(kind), **_IN_TESTS
 )
-"""The same, but false for all that cannot be a message."""
+"""The same, but false for classes without declared fields."""
 
 
 def copy_of(value: Any, where: str = "") -> Any:
@@ -104,7 +105,26 @@ def copy_of(value: Any, where: str = "") -> Any:
     kind: Any = type(value)
     if kind in SCALARS or id(value) in _CONSTANTS or IS_CONSTANT[kind](value):
         return value
-    return _copy_of_parts(value, where)
+    try:
+        return _copy_of_parts(value)
+    except (_NotSimpleError, RecursionError):  # the latter for a cycle
+        pass
+    return ObjectCopier(_is_constant).copy(value, where)
+
+
+class _NotSimpleError(Exception):
+    """A value is more than a tree of containers and declared fields, which is faster to copy."""
+
+
+def _is_constant(value: object) -> bool:
+    return id(value) in _CONSTANTS or IS_CONSTANT[type(value)](value)
+
+
+def _copy(value: Any) -> Any:
+    kind: Any = type(value)
+    if kind in SCALARS or id(value) in _CONSTANTS or IS_CONSTANT[kind](value):
+        return value
+    return _copy_of_parts(value)
 
 
 @lru_cache(maxsize=1024)
@@ -115,31 +135,34 @@ def _copied_as(kind: type) -> type | None:
     return getattr(kind, "COPIED_AS", None)
 
 
-def _copy_of_parts(value: Any, where: str) -> Any:
+def _copy_of_parts(value: Any) -> Any:
     kind: Any = type(value)
     kind = _copied_as(kind) or kind
     if kind is dict:
         if _are_constant(value.values()) and _are_constant(value):
             return dict(value)
-        return {copy_of(key, where): copy_of(part, where) for key, part in value.items()}
+        return {_copy(key): _copy(part) for key, part in value.items()}
     if kind in _SEQUENCES:
-        return kind([part if type(part) in SCALARS else copy_of(part, where) for part in value])
+        return kind([part if type(part) in SCALARS else _copy(part) for part in value])
+    layout = LAYOUTS[kind]
+    if layout.slots or (layout.has_dict and not layout.declared.issuperset(value.__dict__)):
+        raise _NotSimpleError
     names, _ = fields_of(kind)
-    if names is None:
-        copied, names = _copy_of_container(value, where), ()
-    else:
-        copied = _copy_of_object(value, names, where)
-    for name, part in vars(value).items() if kind.__dictoffset__ else ():
-        if name not in names:  # no trace shows it, so it need not be data
-            vars(copied)[name] = call_for_user(deepcopy, part, {id(value): copied})
+    if names is not None:
+        return _copy_of_object(value, names)
+    base = container_base(kind)
+    if base is None:
+        raise _NotSimpleError
+    copied = base.__new__(kind)
+    fill_container(copied, value, base, lambda part, _: _copy(part), "")
     return copied
 
 
-def _copy_of_object(value: Any, names: tuple[str, ...], where: str) -> Any:
+def _copy_of_object(value: Any, names: tuple[str, ...]) -> Any:
     parts = []
     for name in names:
         part = getattr(value, name)
-        parts.append(part if type(part) in SCALARS else copy_of(part, f"{where}.{name}"))
+        parts.append(part if type(part) in SCALARS else _copy(part))
     kind: Any = type(value)
     if isinstance(value, tuple):
         return kind._make(parts)
@@ -148,28 +171,4 @@ def _copy_of_object(value: Any, names: tuple[str, ...], where: str) -> Any:
     set_field = msgspec.structs.force_setattr if is_struct else object.__setattr__
     for name, part in zip(names, parts):  # noqa: B905 - a keyword costs time for each message
         set_field(copied, name, part)
-    return copied
-
-
-def _copy_of_container(value: Any, where: str) -> Any:
-    """Copy a deque, or an object of a subclass of dict, list or set. The subclass's own methods are
-    not called: they may need other arguments, or count what is added.
-    """
-    kind: Any = type(value)
-    if kind is deque:
-        return deque(copy_of(list(value), where), value.maxlen)
-    base: Any = getattr(kind, "COPY_BASE", None) or next(
-        (one for one in (OrderedDict, dict, list, set) if isinstance(value, one)), None
-    )
-    if base is None or any(vars(one).get("__slots__") for one in kind.__mro__ if one is not base):
-        message = f"{where}: expected {_ALLOWED}, got {short_repr(value)}"
-        refuse(TypeError(message))
-    copied = base.__new__(kind)
-    if isinstance(value, dict):
-        for key, part in base.items(value):
-            base.__setitem__(copied, copy_of(key, where), copy_of(part, where))
-    else:
-        base.__init__(copied, copy_of(list(value), where))
-    if isinstance(value, defaultdict):
-        copied.default_factory = value.default_factory
     return copied

@@ -19,15 +19,26 @@ from paxos_des.node.values.classes import (
     fields_of,
 )
 from paxos_des.node.values.copies import IS_CONSTANT
+from paxos_des.node.values.equality import ANY_OBJECT, CONTENT, Outer, back_reference, recorded
+from paxos_des.node.values.objects import (
+    LAYOUTS,
+    attributes_of,
+    built_in_scalar,
+    is_numpy_scalar,
+    is_plain_class,
+    undeclared_attributes,
+)
+from paxos_des.node.values.parcels import Parcel
 
 _LONG = 4
 """The elements of a shorter sequence are often made for one message, and not worth keeping."""
 _KEPT_BYTES_MAX = 2**22
 _LOWEST, _HIGHEST = INTEGERS[0], INTEGERS[-1]  # `in` would divide
 _TEXTS = SIMPLE - {int}
+_ONLY_STR = frozenset((str,))
 
 
-def to_json(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
+def to_json(value: Any, outer: Outer = ()) -> Any:  # noqa: C901, PLR0911 - one for each kind of data
     """Return data as JSON has it. The order of a set is that of its elements' JSON; a dict whose
     keys are not all texts becomes a list of pairs; a huge integer becomes a text.
     """
@@ -37,21 +48,44 @@ def to_json(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
             value if kind is not int or _LOWEST <= value <= _HIGHEST else call_for_user(str, value)
         )
     if kind is tuple:  # the most common case; subclasses follow
-        return list(map(to_json, value))
+        return [part if type(part) in _TEXTS else to_json(part, outer) for part in value]
+    if outer and id(value) in outer:
+        return back_reference(value, outer)
     names, _ = fields_of(kind)
+    if names is not None and isinstance(value, msgspec.Struct) and _has_json(value):
+        return value  # it has a form of its own
+    outer = (id(value), *outer)
+    table = {}
     if names is not None:
-        if isinstance(value, msgspec.Struct) and _has_json(value):
-            return value  # it has a form of its own
-        return {name: to_json(getattr(value, name)) for name in names}
+        for name in names:
+            part = getattr(value, name)
+            table[name] = part if type(part) in _TEXTS else to_json(part, outer)
+    elif kind is list or kind is dict:
+        return _content_to_json(value, outer)
+    elif not is_plain_class(kind):
+        table[CONTENT] = _content_to_json(value, outer)
+        if not undeclared_attributes(value):
+            return table[CONTENT]
+    if LAYOUTS[kind].is_open:
+        for name, part in undeclared_attributes(value).items():
+            table[name] = to_json(part, outer)
+    return table
+
+
+def _content_to_json(value: Any, outer: Outer) -> Any:
+    """Convert a value of a built-in class or of its subclass, without the attributes."""
     if isinstance(value, (list, tuple, deque)):
-        return list(map(to_json, value))
+        return [part if type(part) in _TEXTS else to_json(part, outer) for part in value]
     if isinstance(value, dict):
-        table = {key: to_json(part) for key, part in value.items()}
-        are_texts = all(type(key) is str for key in value)
-        return table if are_texts else [[to_json(key), part] for key, part in table.items()]
+        if _ONLY_STR.issuperset(map(type, value)):
+            return {key: to_json(part, outer) for key, part in value.items()}
+        return [[to_json(key, outer), to_json(part, outer)] for key, part in value.items()]
     if isinstance(value, (set, frozenset)):
-        return sorted(map(to_json, value), key=msgspec.json.encode)
-    return value.name if isinstance(value, Enum) and not _has_json(value) else value
+        return sorted([to_json(part, outer) for part in value], key=msgspec.json.encode)
+    if isinstance(value, Enum):
+        return value if _has_json(value) else value.name
+    scalar = built_in_scalar(value)
+    return recorded(value, ANY_OBJECT) if scalar is None else to_json(scalar)
 
 
 def encodable(value: Any) -> Any:
@@ -63,26 +97,65 @@ def _has_json(value: Any) -> bool:
     kind: Any = type(value)
     if kind in SCALARS or (isinstance(value, msgspec.Struct) and is_of_package(kind)):
         return True
-    if isinstance(value, Enum):
-        return _has_json(value.value)
-    if isinstance(value, (list, tuple)):
-        return all(map(_has_json, value))
-    if isinstance(value, dict):
-        return all(type(key) in (str, int) and _has_json(part) for key, part in value.items())
-    names, _ = fields_of(kind)
-    return names is not None and all(_has_json(getattr(value, name)) for name in names)
+    parts: Iterable[object]
+    if kind is tuple or kind is list:
+        parts = value
+    elif isinstance(value, Enum):
+        parts = (value.value,)
+    elif LAYOUTS[kind].is_open and undeclared_attributes(value):
+        return False
+    elif isinstance(value, (list, tuple)):
+        parts = value
+    elif isinstance(value, dict) and all(type(key) in (str, int) for key in value):
+        parts = value.values()
+    elif (names := fields_of(kind)[0]) is not None and not isinstance(value, Parcel):
+        parts = [getattr(value, name) for name in names]
+    else:
+        return False
+    try:
+        return all(map(_has_json, parts))
+    except RecursionError:  # a cycle
+        return False
+
+
+def message_fields(message: object) -> dict[str, Any]:
+    """Return all parts of a message, under the names that they have in a trace."""
+    fields = message.fields() if isinstance(message, Parcel) else attributes_of(message)
+    if "type" not in fields:
+        return fields
+    free_name = _free_name("type")
+    while free_name in fields:
+        free_name += "_"
+    return {free_name if name == "type" else name: part for name, part in fields.items()}
 
 
 def message_identity(message: object) -> dict[str, Any]:
     """Return what names a message in a schedule: its type, and its fields with numbers and texts.
     Other fields may be long, and differ after each change of the run. A struct is named by the
-    fields in its `IDENTITY`, or else by all.
+    fields in its `IDENTITY`, or else by all. The undeclared attributes of a dataclass are
+    omitted, because saved schedules name it without them.
     """
     identity: dict[str, Any] = _IDENTITIES[type(message)](message)
     return identity
 
 
+def _identity_of_object(message: object) -> dict[str, Any]:
+    identity: dict[str, Any] = {"type": type(message).__name__}
+    for name, part in message_fields(message).items():
+        if _is_simple(part):
+            identity[name] = to_json(part)
+    if isinstance(message, Parcel) and isinstance(message.content, tuple):
+        identity["value"] = [to_json(part) for part in message.content if _is_simple(part)]
+    return identity
+
+
+def _is_simple(part: object) -> bool:
+    return type(part) in SIMPLE or isinstance(part, Enum) or is_numpy_scalar(type(part))
+
+
 def _write_identity(kind: Any) -> str:
+    if issubclass(kind, Parcel) or is_plain_class(kind):
+        return "of_object(it)"
     names = fields_of(kind)[0] or ()
     is_named, shown = "type(part) in simple", "to_json(part)"
     if issubclass(kind, msgspec.Struct):
@@ -138,8 +211,17 @@ class _EncodedElements:
         return encoded
 
 
+def _table_of_object(value: object) -> dict[str, Any]:
+    table, outer = {"type": type(value).__name__}, (id(value),)
+    for name, part in message_fields(value).items():
+        table[name] = to_json(part, outer)
+    return table
+
+
 def _write_table(kind: Any) -> str:
-    names, _ = fields_of(kind)
+    names, layout = fields_of(kind)[0], LAYOUTS[kind]
+    if issubclass(kind, Parcel) or is_plain_class(kind) or (names is not None and layout.slots):
+        return "of_object(it)"
     if names is None:
         return f"{{'type': {kind.__name__!r}, 'value': to_json(it)}}"
     items = [
@@ -148,6 +230,8 @@ def _write_table(kind: Any) -> str:
         for name in names
     ]
     table = "{" + ", ".join((f"'type': {kind.__name__!r}", *items)) + "}"
+    if layout.has_dict:
+        table += " if layouts[type(it)].declared.issuperset(it.__dict__) else of_object(it)"
     config = getattr(kind, "__struct_config__", None)
     names_its_type = config is not None and config.tag_field == "type" and not config.array_like
     return f"it if has_json(it) else {table}" if names_its_type else table
@@ -158,7 +242,18 @@ def _free_name(field: str) -> str:
     return "type_" if field == "type" else field
 
 
-_IDENTITIES = FunctionsByClass(_write_identity, simple=SIMPLE, to_json=to_json, encodable=encodable)
+_IDENTITIES = FunctionsByClass(
+    _write_identity,
+    simple=SIMPLE,
+    to_json=to_json,
+    encodable=encodable,
+    of_object=_identity_of_object,
+)
 _TABLES = FunctionsByClass(
-    _write_table, texts=_TEXTS, to_json=_EncodedElements().to_json, has_json=_has_json
+    _write_table,
+    texts=_TEXTS,
+    to_json=_EncodedElements().to_json,
+    has_json=_has_json,
+    layouts=LAYOUTS,
+    of_object=_table_of_object,
 )

@@ -7,13 +7,16 @@ from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Context, Decimal
 from enum import Enum
+from types import SimpleNamespace
 from typing import Any
 from uuid import UUID
 
 import msgspec
 
 from paxos_des.node.values.classes import fields_of
-from paxos_des.node.values.equality import TYPE, name_of_class
+from paxos_des.node.values.equality import CONTENT, TYPE, name_of_class
+from paxos_des.node.values.object_copies import container_base
+from paxos_des.node.values.objects import IMMUTABLE_BASES, LAYOUTS
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import code_of
 
@@ -76,12 +79,26 @@ def _object_of(kind: Any, fields: dict[str, Any]) -> object:
     if issubclass(kind, Enum):
         member = fields["member"]
         return kind[member] if isinstance(member, str) else kind(member)
-    if issubclass(kind, (tuple, msgspec.Struct)):
-        return kind(**fields)
-    made = object.__new__(kind)  # a dataclass may compute fields, or take other arguments
+    if CONTENT in fields and (base := container_base(kind)):
+        made = base.__new__(kind)
+        base.__init__(made, fields.pop(CONTENT))
+    elif CONTENT in fields:
+        immutable: Any = next((one for one in IMMUTABLE_BASES if issubclass(kind, one)), object)
+        made = immutable.__new__(kind, fields.pop(CONTENT))
+    elif issubclass(kind, (tuple, msgspec.Struct, SimpleNamespace)):
+        made = kind(**{name: fields.pop(name) for name in fields_of(kind)[0] or ()})
+    else:
+        made = object.__new__(kind)  # a dataclass may compute fields, or take other arguments
     for name, part in fields.items():
         object.__setattr__(made, name, part)
     return made
+
+
+def _can_hold(kind: type, fields: frozenset[str]) -> bool:
+    if issubclass(kind, Enum):
+        return fields == {"member"}
+    layout = LAYOUTS[kind]
+    return fields >= layout.declared if layout.is_open else fields == layout.declared
 
 
 @code_cache(maxsize=256)
@@ -97,14 +114,15 @@ def _class_named(name: str, fields: frozenset[str], reader: object) -> type | No
         found |= new
         waiting += new.values()
     fitting = [
-        kind
-        for kind in found.values()
-        if name_of_class(kind) == name
-        and fields == ({"member"} if issubclass(kind, Enum) else set(fields_of(kind)[0] or ()))
+        kind for kind in found.values() if name_of_class(kind) == name and _can_hold(kind, fields)
     ]
     near, module = code_of(reader).objects, getattr(reader, "__module__", None)
     return max(
         reversed(fitting),
-        key=lambda kind: (id(kind) in near, kind.__module__ == module),
+        key=lambda kind: (
+            id(kind) in near,
+            kind.__module__ == module,
+            fields == LAYOUTS[kind].declared,
+        ),
         default=None,
     )

@@ -5,8 +5,10 @@ process and with every version of Python.
 # ruff: noqa: ANN401 - data of any protocol
 
 from collections import deque
+from collections.abc import Iterable
 from enum import Enum
 from inspect import ismethod
+from itertools import repeat
 from numbers import Integral
 from typing import Any
 
@@ -18,6 +20,8 @@ from paxos_des.errors import (
     short_repr,
 )
 from paxos_des.node.values.classes import fields_of
+from paxos_des.node.values.objects import attributes_of, is_array, is_plain_class
+from paxos_des.node.values.parcels import Parcel
 from paxos_des.support.code_caches import code_cache
 
 NUMBER_BYTES = 8
@@ -26,7 +30,7 @@ FRAME_BYTES = 4
 WIRE_SIZE_MAX = 10**15
 
 
-def wire_size_of(value: Any) -> int:  # noqa: PLR0911 - one for each kind of data
+def wire_size_of(value: Any, outer: tuple[int, ...] = ()) -> int:  # noqa: PLR0911 - one for each kind of data
     """Return the `wire_size` of a message or of a part of it; without one, the sum of its parts."""
     kind: Any = type(value)
     if kind is int:
@@ -34,20 +38,32 @@ def wire_size_of(value: Any) -> int:  # noqa: PLR0911 - one for each kind of dat
     if kind is str and value.isascii():
         return len(value)
     if kind is tuple:
-        return FRAME_BYTES + sum(map(wire_size_of, value))
-    if _declares_size(kind):
+        return FRAME_BYTES + sum(map(wire_size_of, value, repeat(outer)))
+    if _declares_size(kind) or (is_plain_class(kind) and "wire_size" in attributes_of(value)):
         return _declared_size(value)
     if value is None or kind is bool or isinstance(value, Enum):
         return 1
     if isinstance(value, (str, bytes)):
         return len(value.encode(errors="surrogatepass") if isinstance(value, str) else value)
-    if (names := fields_of(kind)[0]) is not None:
-        return FRAME_BYTES + sum(wire_size_of(getattr(value, name)) for name in names)
+    if isinstance(value, Parcel):
+        return wire_size_of(value.content)
+    parts = _parts_of(value)
+    if parts is None or id(value) in outer:  # a reference that closes a cycle counts as a number
+        return getattr(value, "nbytes", None) or len(value) if is_array(kind) else NUMBER_BYTES
+    return FRAME_BYTES + sum(map(wire_size_of, parts, repeat((id(value), *outer))))
+
+
+def _parts_of(value: Any) -> Iterable[Any] | None:
+    """Return the declared fields or the items of a value; failing that, its attributes."""
+    kind: Any = type(value)
+    if names := fields_of(kind)[0]:
+        return [getattr(value, name) for name in names]
     if isinstance(value, dict):
-        return FRAME_BYTES + sum(map(wire_size_of, (*value, *value.values())))
+        return *value, *value.values()
     if isinstance(value, (tuple, list, deque, set, frozenset)):
-        return FRAME_BYTES + sum(map(wire_size_of, value))
-    return NUMBER_BYTES
+        return value
+    is_object = names is not None or is_plain_class(kind)
+    return attributes_of(value).values() if is_object else None
 
 
 @code_cache(maxsize=1024)

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from paxos_des.node.runtime.logs import log_and_index
 from paxos_des.node.runtime.messages import Request
-from paxos_des.node.values.equality import value_key
+from paxos_des.node.values.equality import ANY_OBJECT, recorded, value_key
 from paxos_des.node.values.requests import command_of
 from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import HandlerCall
@@ -89,13 +89,13 @@ def _key_of_slot(slot: object) -> bytes:
     return value_key(log_and_index(slot)[1])
 
 
-def _records_in(message: object) -> Iterator[_Record]:
+def _records_in(message: object, outer: tuple[int, ...] = ()) -> Iterator[_Record]:
     record = opened(message)
-    if type(record) is ObjectCopy:
-        keys = {name: value_key(value) for name, value in record.fields.items()}
+    if type(record) is ObjectCopy and id(message) not in outer:
+        keys = {name: value_key(recorded(one, ANY_OBJECT)) for name, one in record.fields.items()}
         yield _Record(f"{record.name}({', '.join(keys)})", keys)
         for value in record.fields.values():
-            yield from _records_in(value)
+            yield from _records_in(value, (*outer, id(message)))
 
 
 def _slot_and_value_fields(

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from itertools import accumulate
 
 from paxos_des.node.runtime import messages
+from paxos_des.node.values.parcels import Parcel
 from paxos_des.report.ascii_diagram import sort_nodes
 from paxos_des.report.charts.drawing import LETTER, LINE, MARGIN, Drawing
 from paxos_des.report.explanation.moments import Moment, wrapped
@@ -76,6 +77,9 @@ class StepsChart:
             drawing.arrow(start, end, *labels, call.kind)
 
 
+_FIELD = re.compile(r"""(?:\.|\[["'])(\w+)""")
+
+
 def _text_of(moment: Moment) -> list[tuple[str, str]]:
     """Return the lines beside a step or a fault, each with its colour."""
     colour = "slow" if moment.call is None else "bad" if moment.is_proof else "text"
@@ -92,10 +96,12 @@ def _label_of(call: HandlerCall, size: int) -> str:
     """
     if type(call.message) is messages.Request:
         return truncate(describe_name(call.message.command), _LABEL_MAX)
+    if isinstance(call.message, Parcel) and not call.message.has_named_parts:
+        return truncate(describe_data(call.message), _LABEL_MAX)
     read = set[str]()
     for line in call.code.lines():
         for one in line.reads:
-            read.update(re.findall(r"\.(\w+)", one.expression.text) if one.place is None else ())
+            read.update(re.findall(_FIELD, one.expression.text) if one.place is None else ())
     fields = opened(call.message).fields
     texts = {
         name: f"{name}={describe_data(one)}" for name, one in fields.items() if one is not None

@@ -53,6 +53,7 @@ class Subject:
         if value is None or isinstance(value, int | float):
             return _NONE
         if id(value) not in self._known:
+            self._known[id(value)] = _NONE, value  # it may contain itself
             self._known[id(value)] = self._find_tokens(value), value
         return self._known[id(value)][0]
 

@@ -7,6 +7,7 @@ from dataclasses import is_dataclass
 import msgspec
 
 from paxos_des.names import is_of_package
+from paxos_des.node.values.objects import is_plain_class
 
 
 def message_types_beside(classes: Iterable[type]) -> tuple[type, ...]:
@@ -26,7 +27,7 @@ def is_message_type(name: str) -> bool:
     unseen: list[type] = [object]
     while unseen:
         kind = unseen.pop()
-        if kind.__name__ == name and _can_be_sent(kind):
+        if kind.__name__ == name and (_can_be_sent(kind) or is_plain_class(kind)):
             return True
         if id(kind) not in seen:
             seen.add(id(kind))

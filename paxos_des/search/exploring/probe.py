@@ -21,6 +21,7 @@ from paxos_des.node.runtime.outbox import Outbox
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import NodeFactory, Runtime
 from paxos_des.node.runtime.timers import Timer
+from paxos_des.node.values.identity import COMPARISONS
 from paxos_des.support.own_errors import raise_unless_users
 
 
@@ -47,6 +48,7 @@ class Probe:
         self.cuts: list[tuple[int, int]] = []
         self.error: tuple[str, str] | None = None  # a check and its message
         self.has_answer = False
+        COMPARISONS.last_class = None
         self.unsupported: _UnsupportedError | None = None  # even if the node has caught it
         with suppress(_UnsupportedError):  # a role's `__init__` may use `Node.env`
             self.runtime = Runtime(create, self, roster, disk)
@@ -73,6 +75,9 @@ class Probe:
             self.outbox.end_write()
 
     def require_supported(self, what: str) -> None:
+        if (kind := COMPARISONS.last_class) is not None:  # equal states may differ in identities
+            why = f"it compares {kind.__name__} objects, which have no __eq__, by identity"
+            _refuse(what, why, (place_in_class(kind, kind.__name__),))
         if self.unsupported is not None:
             _refuse(what, str(self.unsupported), describe_exception(self.unsupported)[2])
 

@@ -27,6 +27,7 @@ from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.node.runtime.node_copies import Walk, content_of
 from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import IS_CONSTANT
+from paxos_des.node.values.identity import written_members
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.exploring.probe import place_in_class
 from paxos_des.workers.shipment import fingerprint_of
@@ -130,7 +131,8 @@ class SharedState:
         self._todo += [(where, part) for part in self._looks[-1][2]]
 
     def _watch_names(self, where: str, names: Mapping[str, Any]) -> None:
-        self._todo += [(f"{where}.{name}", names[name]) for name in names if name not in _OF_PYTHON]
+        own = written_members(names)
+        self._todo += [(f"{where}.{name}", own[name]) for name in own if name not in _OF_PYTHON]
         self._watch(f"an attribute of {where}", partial(_own_items, names))
 
     def _visit(self, where: str, one: Any) -> None:
@@ -210,6 +212,8 @@ def _is_constant(value: object) -> bool:
 
 
 def _own_items(names: Mapping[str, Any]) -> list[Any]:
+    if "__eq__" in names:
+        names = written_members(names)
     return [part for one in names.items() if one[0] not in _OF_PYTHON for part in one]
 
 

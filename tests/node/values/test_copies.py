@@ -1,6 +1,7 @@
 """Nodes share nothing with each other or with their disks, and a type is kept or refused."""
 
 import copy
+import logging
 import pickle
 from dataclasses import dataclass
 
@@ -145,9 +146,7 @@ def test_attributes_beside_the_fields_are_copied():
     assert copied.seen == [1]
 
 
-@pytest.mark.parametrize(
-    "content", [object(), type("Text", (str,), {})(), type("Pair", (tuple,), {})()]
-)
+@pytest.mark.parametrize("content", [object(), len, lambda: 0, Frozen, iter(()), logging.root])
 def test_a_type_that_cannot_be_kept_is_refused(content):
     with pytest.raises(TypeError, match=r"^send\.content: expected None, a bool"):
         copy_of(Frozen(content), "send")

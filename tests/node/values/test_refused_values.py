@@ -5,7 +5,7 @@ from paxos_des import Node, Scenario, simulate
 
 class Storing(Node):
     def on_start(self):
-        self.storage["slots"] = range(3)
+        self.storage["slots"] = iter(range(3))
 
 
 def test_the_error_names_the_item():

@@ -15,7 +15,7 @@ from shell import ROOT, git, in_process
 from paxos_des.search.failures import is_same_bug
 
 PROTOCOL = """
-import random
+import secrets
 from dataclasses import dataclass
 
 from paxos_des import Node
@@ -58,7 +58,7 @@ CHANGES = {
     "another field": {"    amount: int\n": '    amount: int\n    unit: str = "piece"\n'},
     "a renamed field": {"    request: str": "    name: str", "message.request": "message.name"},
     "a KeyError": {ANSWER: "self.reply(request, {}[request.client])"},
-    "random": {ANSWER: "self.reply(request, random.random())"},
+    "random": {ANSWER: "self.reply(request, secrets.token_hex())"},
     "a counter in the module": {ANSWER: "ANSWERS[0] += 1; self.reply(request, ANSWERS[0])"},
     "the order of a set": {ANSWER: "self.reply(request, list(set(self.nodes)))"},
 }

@@ -1,0 +1,221 @@
+"""Makes `random` and `numpy.random` deterministic inside a node.
+
+While a user's protocol runs, calls to the global generators are diverted to generators of the
+calling node, so the real ones never change. The node is found on the call stack. That works for
+threads and for nested or interleaved simulations, and costs nothing until a node draws a number.
+"""
+
+# ruff: noqa: ANN401, S311 - they stand for any function, and have to be reproducible
+
+import random
+import sys
+from collections.abc import Callable, Sequence
+from functools import partial, wraps
+from importlib.machinery import ModuleSpec, PathFinder
+from types import FrameType, ModuleType
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from paxos_des.errors import call_for_user
+from paxos_des.node.runtime.roster import Roster
+from paxos_des.node.runtime.runtime import Runtime
+from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.user_code import is_installed
+from paxos_des.sim.processes import Processes
+from paxos_des.support.signals import IN_SIGNAL_HANDLER
+
+_NUMPY = "numpy.random"
+_NUMPY_ALIASES = {"ranf": "random_sample", "sample": "random_sample"}
+_SEED_BITS = 128
+_RUN_NODES = frozenset((Runtime.__module__, Processes.__module__))
+_OBSERVE_NODES = frozenset((
+    Roster.__module__, "paxos_des.sim.trace", "paxos_des.sim.network",
+    "paxos_des.cluster.operations", "logging", "bdb",
+))  # fmt: skip
+"""These call invariants, observers and workloads during a node's step. A replay may omit such
+calls, so they must not use up the node's numbers."""
+_IMPORTS, _TRIES_CONSTRUCTORS = "importlib._bootstrap", "paxos_des.cluster.untested"
+
+_Generators = dict[type, Any]
+_SEEDED_BY_NODES: WeakKeyDictionary[Roster, _Generators] = WeakKeyDictionary()
+
+
+class NodeGenerators:
+    """Replaces the global generators for one incarnation of a node.
+
+    Nodes that call `seed` with a value share one generator from then on, as they do in SimPy. With
+    one each, `random.seed(42)` would give all nodes the same timeouts forever.
+    """
+
+    def __init__(self, seed: int | str, seeded_by_nodes: _Generators) -> None:
+        self.entropy = random.Random(f"global generators/{seed}")
+        self._own: _Generators = {}
+        self._seeded_by_nodes = seeded_by_nodes
+
+    def call(self, kind: type, name: str, arguments: Sequence[Any], options: dict[str, Any]) -> Any:
+        """Call a method of the node's generator of the given class."""
+        if name == "seed":
+            seed = arguments[0] if arguments else options.get("a", options.get("seed"))
+            if seed is None:
+                self._own.pop(kind, None)
+                return None
+            if kind not in self._seeded_by_nodes:
+                self._seeded_by_nodes[kind] = kind(0)
+            self._own[kind] = self._seeded_by_nodes[kind]
+        elif kind not in self._own:
+            self._own[kind] = kind(self.entropy.getrandbits(32))  # NumPy allows no more bits
+        return call_for_user(getattr(self._own[kind], name), *arguments, **options)
+
+
+def running_generators() -> NodeGenerators | None:
+    """Return the generators of the node that has made the current call, or None outside a node."""
+    if IN_SIGNAL_HANDLER.get() or _is_hosting():
+        return None
+    frame: FrameType | None = sys._getframe(1)
+    preparing = None
+    while frame is not None:
+        module = frame.f_globals.get("__name__")
+        if module in _OBSERVE_NODES:
+            return None
+        if module == _TRIES_CONSTRUCTORS:
+            return _SPARE
+        if module == _IMPORTS:
+            preparing = _SPARE
+        elif module in _RUN_NODES:
+            owner = frame.f_locals.get("self")
+            runtime = owner._machine.runtime if isinstance(owner, Processes) else owner
+            if isinstance(runtime, Runtime):
+                return preparing or _generators_of(runtime)
+        frame = frame.f_back
+    return None
+
+
+_SPARE = NodeGenerators(0, {})
+"""For code that runs once per process or scenario. Otherwise the first run would be different."""
+
+
+def _generators_of(runtime: Runtime) -> NodeGenerators:
+    if not hasattr(runtime, "generators"):
+        seeded_by_nodes = _SEEDED_BY_NODES.setdefault(runtime.roster, {})
+        runtime.generators = NodeGenerators(runtime.random_seed(), seeded_by_nodes)
+    generators: NodeGenerators = runtime.generators
+    return generators
+
+
+def _diverted(real: Callable[..., Any], kind: type, name: str) -> Callable[..., Any]:
+    """Return a function that calls a method of the node's generator, or `real` outside a node."""
+
+    @wraps(real)
+    def draw(*arguments: Any, **options: Any) -> Any:
+        if generators := running_generators():
+            return generators.call(kind, name, arguments, options)
+        return call_for_user(real, *arguments, **options)
+
+    vars(draw)["is_replacement"] = True
+    return draw
+
+
+_REAL_INIT = random.Random.__init__
+
+
+def _init_generator(generator: random.Random, x: Any = None) -> None:
+    """Seed an unseeded `Random`, but not a library's: `tempfile` keeps its own between runs."""
+    is_users = x is None and not is_installed(sys._getframe(1).f_code.co_filename)
+    if is_users and (generators := running_generators()):
+        x = generators.entropy.getrandbits(_SEED_BITS)
+    call_for_user(_REAL_INIT, generator, x)
+
+
+def _numpy_entropy(real: Callable[[int], int], bits: int) -> int:
+    generators = running_generators()
+    if generators is None or generators is _SPARE:  # the import seeds the real global generator
+        return real(bits)
+    return generators.entropy.getrandbits(bits)
+
+
+class _DivertedNumpy(ModuleType):
+    """The class of `numpy.random` during a run. Replacing its 50 functions would take longer."""
+
+    def __getattribute__(self, name: str) -> Any:
+        member = super().__getattribute__(name)
+        return DIVERSIONS.numpy_functions().get(object.__hash__(member), member)
+
+
+class _Diversions:
+    """Covers what the guards of `forbidden_calls` do not. As an import hook, it notices when a run
+    loads `numpy.random`, which NumPy does on first use.
+    """
+
+    def __init__(self) -> None:
+        # An alias such as `partial(random.uniform, 1, 2)` ends up in one of these two methods.
+        shared = vars(random)["_inst"]
+        self._shared = vars(shared)
+        self._methods = {
+            name: _diverted(getattr(shared, name), random.Random, name)
+            for name in ("random", "getrandbits")
+        }
+        self._numpy: ModuleType | None = None
+        self._numpy_functions: dict[int, Any] = {}
+        self._seed_source: dict[str, Any] = {}  # the module that seeds `default_rng()`
+
+    def numpy_functions(self) -> dict[int, Any]:
+        """Return the replacements for NumPy's functions, by the address of either."""
+        if self._numpy is None and hasattr(module := sys.modules.get(_NUMPY), "RandomState"):
+            names = vars(module)
+            for name in names["__all__"]:
+                method = _NUMPY_ALIASES.get(name, name)
+                if hasattr(names["RandomState"], method):
+                    real = getattr(names["mtrand"], name)  # a test may have mocked the other one
+                    draw = _diverted(real, names["RandomState"], method)
+                    self._numpy_functions |= {object.__hash__(one): draw for one in (real, draw)}
+            self._seed_source = vars(names["bit_generator"])
+            self._real_entropy = self._seed_source["randbits"]
+            self._entropy = partial(_numpy_entropy, self._real_entropy)
+            self._numpy = module
+        return self._numpy_functions
+
+    def install(self) -> None:
+        self._shared.update(self._methods)
+        random.Random.__init__ = _init_generator  # type: ignore[method-assign, assignment]
+        if _NUMPY in sys.modules:
+            self._install_numpy()
+        else:
+            sys.meta_path.insert(0, self)
+
+    def _install_numpy(self) -> None:
+        if self._numpy is not None or self.numpy_functions():
+            self._numpy.__class__ = _DivertedNumpy
+            self._seed_source["randbits"] = self._entropy
+
+    def remove(self) -> None:
+        del self._shared["random"], self._shared["getrandbits"]
+        random.Random.__init__ = _REAL_INIT  # type: ignore[method-assign]
+        if self._numpy is not None:
+            self._numpy.__class__ = ModuleType
+            self._seed_source["randbits"] = self._real_entropy
+        if self in sys.meta_path:
+            sys.meta_path.remove(self)
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, _: object = None
+    ) -> ModuleSpec | None:
+        if name != _NUMPY or _is_hosting():
+            return None
+        spec = PathFinder.find_spec(name, path)
+        if spec is not None:
+            vars(spec.loader)["exec_module"] = partial(self._load_numpy, spec.loader)
+        return spec
+
+    def _load_numpy(self, loader: Any, module: ModuleType) -> None:
+        del loader.exec_module
+        loader.exec_module(module)
+        if self in sys.meta_path:
+            self._install_numpy()
+
+
+def _is_hosting() -> bool:
+    """Return whether a `Program` is active, which has its own simulated generators and imports."""
+    return program_hooks().activity() in ("running", "ending", "importing")
+
+
+DIVERSIONS = _Diversions()
