@@ -95,10 +95,7 @@ from paxos_des.search import Failure
 from role import Mine
 from selfish import Selfish
 
-class MyLeader(Leader):
-    pass
-
-for protocol in ("multi-paxos", "ignores-accepted-values", Mine, MyLeader):
+for protocol in ("multi-paxos", "ignores-accepted-values", Mine):
     simulate("duel", protocol=protocol, seed=1)
 simulate("duel", schedule=[])
 Failure.of(Scenario(protocol=Selfish), (), "agreement").save("failure.json")
@@ -114,6 +111,13 @@ for command, code in {
 }.items():
     assert main(command.split()) == code, command
     assert "paxos_des.compat" not in sys.modules, command
+
+class MyLeader(Leader):  # it may use the private names of an earlier release
+    pass
+
+simulate("duel", protocol=MyLeader, seed=1)
+loaded = {name.split(".")[2] for name in sys.modules if name.startswith("paxos_des.compat.")}
+assert loaded <= {"old_private_names", "old_overrides"}, loaded
 """
 
 
