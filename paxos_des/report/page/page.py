@@ -35,6 +35,7 @@ from paxos_des.report.explanation.moments import without_repeated_effects
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
+from paxos_des.report.page.size_limit import check_report_size
 from paxos_des.report.page.still import still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Step, round_order, slot_order
@@ -72,6 +73,12 @@ def write_page(run: Run, path: str | Path, title: str | None = None, command: st
     write_text(Path(path), page_of(run, title, command))
 
 
+def check_size_of(run: Run) -> None:
+    """Call `check_report_size` for a run. Do that before any other work on its page."""
+    has_continued = run.stop_at is not None and run.first_violation is not None
+    check_report_size(run._trace_events, may_end_earlier=has_continued)
+
+
 def explanation_for_page(run: Run) -> Explanation | None:
     """Return the summary of a short run, with the story that its page needs. For a long run, that
     story would keep the summary waiting.
@@ -90,6 +97,7 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
         return False
     try:
         run = failure.replay()
+        check_size_of(run)
         page, _ = _page_and_still(run, title_of(run), replay_as_found(failure, file), told)
         write_text(file.with_suffix(".html"), page)
     except (Exception, TimeIsUp) as error:  # noqa: BLE001 - see above
