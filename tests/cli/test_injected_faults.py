@@ -23,7 +23,7 @@ def test_faults_at_steps_are_listed_as_injected():
     raft = f"{ROOT}/experiments/raft/raft.py:Raft"
 
     _, printed, _ = in_process(
-        "run", "own", "--protocol", raft, "--seed=22", "--strategy=coverage-guided"
+        "run", "own", "--protocol", raft, "--seed=17", "--strategy=coverage-guided"
     )
 
     assert re.search(r"^injected +\d", printed, re.MULTILINE)
