@@ -8,6 +8,7 @@ from paxos_des.node.runtime.commands import Slot
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.node.values.equality import value_key
 from paxos_des.report.charts.operations_chart import chart_of_violation
+from paxos_des.report.explanation.listing import WHOLE
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.selection import proves
@@ -16,13 +17,14 @@ from paxos_des.report.story.reader import ROUNDS_MAX, Reader
 from paxos_des.report.story.story import SLOT_CHECKS, Story
 from paxos_des.report.story.vote_reader import VoteReader, violated_slot
 from paxos_des.report.timeline import timeline
-from paxos_des.report.value_text import describe_data, format_value, truncate
+from paxos_des.report.value_text import DATA_MAX, describe_data, format_value, truncate
 from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.describe import format_duration
 
 _LABEL = 11
+_CONTEXT = 30  # characters shown before the first difference between long values
 _CELL_TEXTS = {"unsynced": "vote sent", "lost": "vote lost"}
 _UNSYNCED_LEGEND = "vote sent: the acceptor sent Accepted, but has no durable Voted record for it"
 
@@ -130,4 +132,25 @@ def _value_names(values: Sequence[object], size: int) -> tuple[dict[bytes, str],
     if len(set(names.values())) == len(names):
         return names, []
     names = {key: f"v{number}" for number, key in enumerate(distinct, 1)}
-    return names, [f"{names[key]}: {describe_data(value)}" for key, value in distinct.items()]
+    texts = _distinct_texts(list(distinct.values()))
+    return names, [f"{name}: {text}" for name, text in zip(names.values(), texts, strict=True)]
+
+
+def _distinct_texts(values: Sequence[object]) -> list[str]:
+    """Describe different values. If shortening would hide a difference, show where it starts."""
+    texts = [describe_data(value) for value in values]
+    if len(set(texts)) == len(texts):
+        return texts
+    whole = [describe_data(value, WHOLE) for value in values]
+    for index, text in enumerate(whole):
+        others = whole[:index] + whole[index + 1 :]
+        start = max(_shared_length(text, other) for other in others) - _CONTEXT
+        texts[index] = truncate(f"…{text[start:]}" if start > 0 else text, DATA_MAX)
+    return texts
+
+
+def _shared_length(first: str, second: str) -> int:
+    for index, (one, other) in enumerate(zip(first, second, strict=False)):
+        if one != other:
+            return index
+    return min(len(first), len(second))

@@ -81,6 +81,16 @@ def test_a_vote_that_survives_a_crash_belongs_to_the_step_that_cast_it():
     assert marked.lost_output_us is None
 
 
+def test_long_values_are_shown_where_they_differ():
+    first, second = ("x" * 300 + middle + "x" * 300 for middle in ("one", "two"))
+    script = [((0, 1), VoteCast(0, 1, first)), ((0,), VoteCast(0, 1, second))]
+
+    *_, (first_line,), (second_line,) = table_of(scripted_run(script))
+
+    assert "one" in first_line
+    assert "two" in second_line
+
+
 def test_a_second_value_hides_no_vote_and_looks_different():
     first, second = "x" * 70 + "1", "x" * 70 + "2"
     script = [((0, 1), VoteCast(0, 1, first)), ((0,), VoteCast(0, 1, second))]
