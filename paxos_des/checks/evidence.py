@@ -1,6 +1,7 @@
 """Finds the trace entries that prove a violation."""
 
 from collections.abc import Hashable
+from contextlib import suppress
 
 from paxos_des.checks.check import Observers
 from paxos_des.node.runtime.commands import commands_in
@@ -45,7 +46,8 @@ class Evidence:
         self._add(entry.index, "learn", entry.slot, entry.node)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
-        self._add(entry.index, "answer", entry.slot)
+        with suppress(TypeError):  # a variant may send a list in place of the slot
+            self._add(entry.index, "answer", entry.slot)
 
     def _on_apply(self, entry: ApplyEvent) -> None:
         for command in commands_in(entry.value):

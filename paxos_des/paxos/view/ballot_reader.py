@@ -13,6 +13,7 @@ from paxos_des.paxos.checks.counting import counted_acceptors, describe_counted
 from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.messages import Accept, Nack, Prepare
 from paxos_des.paxos.settings import settings_of
+from paxos_des.paxos.types import Vote
 from paxos_des.paxos.view.paxos_wording import VOTES_SHOWN, format_ballot
 from paxos_des.report.snapshots import FieldName, ValuePath, stored_name
 from paxos_des.report.steps.handler_calls import HandlerCall
@@ -52,7 +53,8 @@ class BallotReader(Reader):
         }
         self._known_votes: set[tuple[NodeId, Slot, str]] = set()
         for entry in entries:
-            self._note_votes(entry)
+            if _is_readable(entry):
+                self._note_votes(entry)
 
     def _note_votes(self, entry: Entry) -> None:
         """Record a vote that an acceptor sends before the trace shows it on disk."""
@@ -90,7 +92,7 @@ class BallotReader(Reader):
     def values_in(self, entry: Entry) -> Iterator[Any]:
         yield from super().values_in(entry)
         match entry.get("message"):
-            case {"type": "Promise", "votes": votes}:
+            case {"type": "Promise", "votes": votes} if _is_readable(entry):
                 yield from (value for _, _, value in votes)
 
     def obstacles(self, calls: Sequence[HandlerCall]) -> Iterator[str]:
@@ -112,7 +114,7 @@ class BallotReader(Reader):
 
     def _read_message(self, row: int, entry: Entry) -> None:
         message = entry.get("message")
-        if not isinstance(message, dict):
+        if not (isinstance(message, dict) and _is_readable(entry)):
             return
         slot, kind = message.get("slot"), message.get("type")
         if slot is not None:
@@ -124,7 +126,7 @@ class BallotReader(Reader):
             self.reported[entry["node"], ballot][entry["peer"]] = message.get("votes", ())
 
     def _read_write(self, row: int, entry: Entry) -> None:
-        written: Any = entry.get("value")
+        written: Any = entry.get("value") if _is_readable(entry) else None
         node = entry["node"]
         match written:
             case {"type": "Promised", "ballot": _} | {"type": "Voted", "ballot": _, "value": _}:
@@ -238,3 +240,21 @@ class BallotReader(Reader):
                 self.tables[slot].cells.append((row, ballot, node, "lost", vote["value"]))
                 self._add(row, "fault", f"{node} no longer has its vote in slot {slot}", slot=slot)
                 del self.votes[node][slot]
+
+
+def _is_readable(entry: Entry) -> bool:
+    """Return whether an entry's message or record fits into a table. A variant may send any."""
+    content = entry.get("message", entry.get("value"))
+    if not isinstance(content, dict):
+        return True
+    if not all(isinstance(content.get(key), int | None) for key in ("slot", "from_slot")):
+        return False
+    kind = content.get("type")
+    if kind in _ELECTION and "ballot" not in content:
+        return False
+    votes = content.get("votes", []) if kind == "Promise" else []
+    return isinstance(votes, list) and all(map(_is_vote, votes))
+
+
+def _is_vote(vote: object) -> bool:
+    return isinstance(vote, list) and len(vote) == len(Vote.__struct_fields__)

@@ -49,6 +49,8 @@ class SlotRecorder(Recorder):
 
     def _on_send(self, event: SendEvent) -> None:
         slot = event.message.slot
+        if not isinstance(slot, int):  # a variant may send anything
+            slot = None
         self._slots[event.index] = slot
         self._touched[event.node, slot] = None
 
