@@ -13,6 +13,7 @@ KNOWN = [
     (Promise, "votes", None),
     (Accept, "slot", (1,)),
     (Prepare, "slot", [[1, 2, 3]]),
+    (Accepted, "value", {"a": 1}),
     (Reply, "slot", {"a": 1}),
     (Reply, "sequence", [1]),
 ]
