@@ -1,7 +1,6 @@
 """The cluster of one run: machines, the network between them, and the faults."""
 
 from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial, wraps
 from operator import itemgetter
@@ -104,12 +103,8 @@ def forbidden_calls(scenario: Scenario) -> ForbiddenCalls:
     return ForbiddenCalls(scenario.protocol)
 
 
-_NO_CONTEXT = nullcontext()
-
-
 @once_per_scenario
-def _constructor_context(scenario: Scenario) -> AbstractContextManager[None]:
-    """Return the context for creating a user's roles, whose `__init__` may draw random numbers."""
+def _diverted_draws(scenario: Scenario) -> ForbiddenCalls:
     return ForbiddenCalls(scenario.protocol, only_diverts=True)
 
 
@@ -222,9 +217,11 @@ class Cluster:
         self.roster.watches_sends = self.roster.links is not None or bool(protocol.kinds)
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         create = partial(builder.make_node, self, prepared.client_config)
-        with _constructor_context(scenario) if protocol.has_own_roles else _NO_CONTEXT:
-            for name in scenario.node_names:
-                self._add(name, partial(create, name))
+        if protocol.has_own_roles:  # their `__init__` runs now, and may draw random numbers
+            with _diverted_draws(scenario):
+                self._add_all(create)
+        else:
+            self._add_all(create)
         self.processors = {
             name: self.machines[name].use_processor(*costs)
             for name, costs in prepared.costs.items()
@@ -308,6 +305,10 @@ class Cluster:
             self.eventually.break_cycles()
         self.network.break_cycles()
         self.env.clear()
+
+    def _add_all(self, create: Callable[[NodeId], Node | type[Node]]) -> None:
+        for name in self.scenario.node_names:
+            self._add(name, partial(create, name))
 
     def _add(self, name: NodeId, create: NodeFactory) -> None:
         scenario, pump = self.scenario, None

@@ -14,6 +14,7 @@ import sys
 import time
 import uuid
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import lru_cache, wraps
 from operator import itemgetter
 from threading import RLock, get_ident
@@ -55,7 +56,8 @@ _address: Callable[[object], int] = object.__hash__
 """Identifies an object like `id`, which is slow once a `Program` has added its audit hook."""
 
 
-class _ModuleGuards(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class _ModuleGuards:
     """The guards for one module of the standard library."""
 
     names: Namespace
@@ -91,6 +93,8 @@ class ForbiddenCalls:
 
     def _find_guards(self) -> None:
         self._standard, guards = _standard_guards() if self._modules else _StandardGuards((), {})
+        if not self._callers:
+            self._standard = tuple(one for one in self._standard if one.names is vars(random))
         guards = guards | DIVERSIONS.numpy_functions() if guards else guards
         self._imported: list[tuple[Namespace, str, Any]] = []
         for names in self._modules:
@@ -101,8 +105,10 @@ class ForbiddenCalls:
 
     def __enter__(self) -> None:
         with _LOCK:
-            if any(map(_ModuleGuards.is_mocked_differently, self._standard)):
-                self._find_guards()
+            for module in self._standard:
+                if module.is_mocked_differently():
+                    self._find_guards()
+                    break
             self._install()
             if not _RUNNING:
                 DIVERSIONS.install()

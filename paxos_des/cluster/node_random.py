@@ -16,7 +16,7 @@ from types import FrameType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from paxos_des.errors import call_for_user
+from paxos_des.errors import call_for_user, refuse
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.program_hooks import program_hooks
@@ -123,7 +123,10 @@ def _init_generator(generator: random.Random, x: Any = None) -> None:
     is_users = x is None and not is_installed(sys._getframe(1).f_code.co_filename)
     if is_users and (generators := running_generators()):
         x = generators.entropy.getrandbits(_SEED_BITS)
-    call_for_user(_REAL_INIT, generator, x)
+    try:
+        _REAL_INIT(generator, x)
+    except TypeError as error:  # it cannot be a seed
+        refuse(error.with_traceback(None))
 
 
 def _numpy_entropy(real: Callable[[int], int], bits: int) -> int:

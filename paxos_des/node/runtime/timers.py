@@ -24,10 +24,12 @@ class TimerNames(dict[Timer | bytes, Any]):
     __slots__ = ()
 
     def timer_of(self, name: object) -> Timer:
-        if isinstance(name, Timer):
+        if type(name) is str:
+            timer = Timer(name)
+        elif isinstance(name, Timer):
             return name
-        if isinstance(name, str):
-            timer = Timer(name if type(name) is str else str.__str__(name))
+        elif isinstance(name, str):  # such as an enum or a NumPy string
+            timer = Timer(str.__str__(name))
         else:
             name = copy_of(name, "set_timer")
             kind = f" ({type(name).__name__})".encode()

@@ -18,7 +18,7 @@ from paxos_des.node.values.classes import (
     FunctionsByClass,
     fields_of,
 )
-from paxos_des.node.values.copies import IS_CONSTANT
+from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
 from paxos_des.node.values.equality import ANY_OBJECT, CONTENT, Outer, back_reference, recorded
 from paxos_des.node.values.objects import (
     LAYOUTS,
@@ -35,7 +35,6 @@ _LONG = 4
 _KEPT_BYTES_MAX = 2**22
 _LOWEST, _HIGHEST = INTEGERS[0], INTEGERS[-1]  # `in` would divide
 _TEXTS = SIMPLE - {int}
-_ONLY_STR = frozenset((str,))
 
 
 def to_json(value: Any, outer: Outer = ()) -> Any:  # noqa: C901, PLR0911 - one for each kind of data
@@ -48,9 +47,11 @@ def to_json(value: Any, outer: Outer = ()) -> Any:  # noqa: C901, PLR0911 - one 
             value if kind is not int or _LOWEST <= value <= _HIGHEST else call_for_user(str, value)
         )
     if kind is tuple:  # the most common case; subclasses follow
-        return [part if type(part) in _TEXTS else to_json(part, outer) for part in value]
+        return _items_to_json(value, outer)
     if outer and id(value) in outer:
         return back_reference(value, outer)
+    if kind is dict:
+        return _dict_to_json(value, (id(value), *outer))
     names, _ = fields_of(kind)
     if names is not None and isinstance(value, msgspec.Struct) and _has_json(value):
         return value  # it has a form of its own
@@ -60,8 +61,8 @@ def to_json(value: Any, outer: Outer = ()) -> Any:  # noqa: C901, PLR0911 - one 
         for name in names:
             part = getattr(value, name)
             table[name] = part if type(part) in _TEXTS else to_json(part, outer)
-    elif kind is list or kind is dict:
-        return _content_to_json(value, outer)
+    elif kind is list:
+        return _items_to_json(value, outer)
     elif not is_plain_class(kind):
         table[CONTENT] = _content_to_json(value, outer)
         if not undeclared_attributes(value):
@@ -72,14 +73,30 @@ def to_json(value: Any, outer: Outer = ()) -> Any:  # noqa: C901, PLR0911 - one 
     return table
 
 
+def _items_to_json(items: Iterable[Any], outer: Outer) -> list[Any]:
+    return [
+        part
+        if type(part) in _TEXTS or (type(part) is int and _LOWEST <= part <= _HIGHEST)
+        else to_json(part, outer)
+        for part in items
+    ]
+
+
+def _dict_to_json(value: dict[Any, Any], outer: Outer) -> Any:
+    table = {}
+    for key, part in value.items():
+        if type(key) is not str:
+            return [_items_to_json(item, outer) for item in value.items()]
+        table[key] = part if type(part) in _TEXTS else to_json(part, outer)
+    return table
+
+
 def _content_to_json(value: Any, outer: Outer) -> Any:
     """Convert a value of a built-in class or of its subclass, without the attributes."""
     if isinstance(value, (list, tuple, deque)):
-        return [part if type(part) in _TEXTS else to_json(part, outer) for part in value]
+        return _items_to_json(value, outer)
     if isinstance(value, dict):
-        if _ONLY_STR.issuperset(map(type, value)):
-            return {key: to_json(part, outer) for key, part in value.items()}
-        return [[to_json(key, outer), to_json(part, outer)] for key, part in value.items()]
+        return _dict_to_json(value, outer)
     if isinstance(value, (set, frozenset)):
         return sorted([to_json(part, outer) for part in value], key=msgspec.json.encode)
     if isinstance(value, Enum):
@@ -95,7 +112,9 @@ def encodable(value: Any) -> Any:
 
 def _has_json(value: Any) -> bool:
     kind: Any = type(value)
-    if kind in SCALARS or (isinstance(value, msgspec.Struct) and is_of_package(kind)):
+    if kind in SCALARS or kind in CONSTANT_STRUCTS:
+        return True
+    if isinstance(value, msgspec.Struct) and is_of_package(kind):
         return True
     parts: Iterable[object]
     if kind is tuple or kind is list:
