@@ -20,7 +20,7 @@ class RefusedLongTimers(Roster):
         if after_us <= self.horizon_us:
             return
         try:
-            delay, horizon = (f"{one / SECOND_US:g} s" for one in (after_us, self.horizon_us))
+            delay, horizon = f"{after_us / SECOND_US:g} s", f"{self.horizon_us / SECOND_US:g} s"
         except OverflowError as error:
             refuse_failed(error, "set_timer", "a time within the run", after_us // SECOND_US)
         if isinstance(timer, Event):

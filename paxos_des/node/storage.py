@@ -59,7 +59,8 @@ class StoredMap(dict[Any, Any]):
     __deepcopy__ = _deep_copy
 
     def __init__(self, node: "Node", name: str, content: Mapping[Any, Any]) -> None:
-        super().__init__(content)
+        if content:
+            super().__init__(content)
         self._node = node
         self._name = name
 
@@ -191,7 +192,7 @@ class Storage(StoredMap):
     __slots__ = ()
 
     def __init__(self, node: "Node") -> None:
-        super().__init__(node, "", {})
+        self._node, self._name = node, ""
 
     def __setitem__(self, name: str, value: Any) -> None:
         if type(name) is str and type(value) in SCALARS and type(self.get(name)) in SCALARS:
