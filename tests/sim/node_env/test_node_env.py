@@ -181,6 +181,29 @@ def test_a_timeout_that_lost_its_race_adds_no_step():
     assert "timer" not in {event["event"] for event in run_process(race)[0].trace}
 
 
+def test_an_urgent_event_does_not_overtake_an_earlier_timeout():
+    def wait(node, log):
+        earlier, urgent = node.env.timeout(0.1), node.env.event()
+        urgent._ok, urgent._value = True, None
+        node.env.schedule(urgent, simpy.events.URGENT, 0.2)
+        yield urgent
+        log.append(earlier.processed)
+
+    assert log_of(wait) == [True]
+
+
+def test_timeouts_in_one_microsecond_keep_their_order_unless_the_model_reads_the_time():
+    def order(*, reads):
+        def wait(node, log):
+            for name, delay in (("later", 0.1 + 0.2), ("earlier", 0.3)):
+                node.env.timeout(delay, name).callbacks.append(lambda it: log.append(it.value))
+            yield node.env.timeout(node.env.now if reads else 0)
+
+        return log_of(wait)
+
+    assert order(reads=False) == ["later", "earlier"] == order(reads=True)[::-1]
+
+
 def test_waiting_for_a_deadline_ends_despite_rounding():
     def wait(node, log):
         while node.env.now < 0.1 + 0.2:
