@@ -1,4 +1,7 @@
-"""The options with which `replay` and `show` change a failure for one call."""
+"""The options with which `replay` and `show` change a failure for one call.
+
+If `--set horizon` ends the run before the violation occurred, the verdict is `unknown`.
+"""
 
 import warnings
 from collections.abc import Iterator, Sequence

@@ -111,16 +111,28 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """What the nemesis (the random fault injector) did in a run."""
+    """What the nemesis (the random fault injector) did in a run.
 
-    bounded: bool  # whether it injected only faults under which the protocol must make progress
+    Attributes
+    ----------
+    bounded
+        Whether it injected only faults under which the protocol must make progress.
+    kinds
+        The configured kinds of fault. A run of a custom protocol uses only some of them.
+    refused
+        Nodes that refused to recover after a restart, each with what its disk had lost.
+    from_schedule
+        Like `happened`, for the faults that a schedule has added.
+    crashes
+        Number of crashes, excluding those whose triggering write never came.
+    """
+
+    bounded: bool
     kinds: tuple[str, ...]
-    """The configured kinds of fault. A run of a custom protocol uses only some of them."""
     happened: dict[str, int]  # the number of faults of each kind, and of each named partition
     refused: dict[NodeId, str]
-    """Nodes that refused to recover after a restart, each with what its disk had lost."""
-    from_schedule: dict[str, int] = {}  # like `happened`, for the faults that a schedule has added
-    crashes: int = 0  # number of crashes, excluding those whose triggering write never came
+    from_schedule: dict[str, int] = {}
+    crashes: int = 0
 
 
 def nemesis_record(cluster: Cluster) -> NemesisRecord | None:

@@ -5,6 +5,9 @@ the next event from all that are enabled: messages in flight, timers, disk write
 restarts. Fuzzing strategies use this to explore orders directly.
 
 `ScheduledRun.schedule` returns a schedule with which `simulate` reproduces the run with delays.
+
+Under controlled scheduling, searches send at most two requests per client, and ignore CPU costs and
+bandwidth.
 """
 
 from bisect import bisect_right

@@ -8,6 +8,9 @@ only where nothing has an effect.
 The simulator treats every object created during a node's event as belonging to that node. If a real
 (unsimulated) thread creates an object at that moment, the object's finalizer therefore has no
 effect.
+
+If the library leaves files or sockets for the garbage collector to close, the moment of closing can
+vary. This happens only if you step through the run, or an event takes over 0.25 s of CPU time.
 """
 
 # ruff: noqa: ANN401 - objects of any library

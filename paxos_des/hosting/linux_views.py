@@ -5,6 +5,10 @@ does not change: the standard library has chosen its code for Windows, and other
 
 Numbers that Windows has stay its own, such as those of `errno`: Python derives the class of an
 `OSError` from them.
+
+On a Windows host, modules in `packages` appear to run on Linux, while the adapter and shared
+modules see Windows. Socket error numbers, `Path` strings and the `datetime` time zone still come
+from the host, so a library that sends or stores them produces a different digest than on Linux.
 """
 
 # ruff: noqa: ANN401 - members of any module

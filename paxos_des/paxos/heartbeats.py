@@ -2,6 +2,9 @@
 
 `yield TIMER` waits until that timer fires, on the leader's own clock. The loops keep their state in
 the leader: see `TimerLoop`.
+
+These processes resume immediately, without another trip through SimPy's queue. A `Leader` subclass
+sees the `beat` and `silence` timers in `on_timer` first.
 """
 
 from collections.abc import Generator

@@ -30,6 +30,8 @@ one knows that it is chosen: hence the wait.
 *When acceptors change*, other leaders may know of a change before the primary, and prepare with
 acceptors that have granted it nothing. But the primary has proposed the change: as long as there
 may be one in a slot that is not applied, its reads go through the log.
+
+You get a warning if the lease is so short that most reads go through the log.
 """
 
 from collections import deque

@@ -1,4 +1,9 @@
-"""What both proposers share: ballots, phase 1 for all slots, and the rule that Paxos rests on."""
+"""What both proposers share: ballots, phase 1 for all slots, and the rule that Paxos rests on.
+
+In an idle cluster, a membership change would never take effect. After one to two
+`retransmit_timeout`s, the primary therefore fills the intervening slots with no-ops. It does not if
+`max_slots` is set, or if that would take over 10,000 no-ops.
+"""
 
 from collections.abc import Collection, Iterable
 from inspect import ismethod

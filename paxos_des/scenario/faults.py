@@ -7,6 +7,12 @@ Each table has a time, one fault with its target, and options. Names may be patt
 (`acceptor-*`) or regions, and `primary` is the leader that believes it is primary at that time.
 In a *script*, a fault may begin or end at a step of a node: see `triggers`.
 `sim.fault_kinds` has the rule of each kind.
+
+A node whose timers never fire could miss any `liveness_deadline`, so with a deadline, `hold-timers`
+requires a `duration` or a later `heal`.
+
+A scenario with a `liveness_deadline` is rejected if its `failed_nodes` or `faults` are certain to
+leave too few nodes permanently.
 """
 
 from collections.abc import Mapping
@@ -68,8 +74,9 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     """
     when: When = "now"
     """When to crash: `now`, or during the node's next disk write, either `before-durable` or
-    `after-durable`. `after-send` crashes it for 1 ms when it sends a message around the time of a
-    write, and requires a nonzero `fsync`. `duration` is always measured from `at`.
+    `after-durable`. `after-send` tests for sending too early: the node crashes for 1 ms on a send
+    that is close to a write. It requires a nonzero `fsync`. `duration` is always measured from
+    `at`.
     """
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""

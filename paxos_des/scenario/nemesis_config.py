@@ -1,4 +1,9 @@
-"""The settings of the nemesis: which random faults it injects, how often, and for how long."""
+"""The settings of the nemesis: which random faults it injects, how often, and for how long.
+
+If you choose neither a scenario nor a nemesis, a command may add a nemesis for you. That one leaves
+your stopped nodes down, unless `liveness_deadline` cannot be met without them. In `fuzz` and
+`scenarios()`, it also preserves your scripted faults and clock rates.
+"""
 
 from typing import TYPE_CHECKING, Annotated, Literal, get_args
 

@@ -5,6 +5,12 @@ its *outcomes*, is drawn ahead, for all links of one configuration in one pass. 
 message are made one by one if its link has a fault, or if they need names because a schedule
 overrides them or they are recorded. Both ways give the same outcomes, because the random bits of a
 choice depend only on the seed, the link, and the number of the message on it.
+
+Datagrams that wait for bandwidth survive a crash or cut, whereas a crash or reset empties an
+ordered link's queue.
+
+`send_cost` is treated as part of the network delay, so a message still arrives if its sender
+crashes during that time.
 """
 
 from collections import defaultdict

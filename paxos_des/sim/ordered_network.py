@@ -7,6 +7,9 @@ still sends on the old connection, and these messages are lost.
 
 The messages of a `Program` have *lanes*, one for each of its TCP connections. A message need not
 wait for those of other lanes, so only of each lane does the peer handle a prefix.
+
+Clients and Paxos ignore connection resets and rely on timeouts. Traces show a reset as a
+`ConnectionReset` message.
 """
 
 from collections import defaultdict, deque

@@ -6,6 +6,13 @@ An exception is the simulator's if the simulator's code has raised it, unless th
 - finds that a function or an object of the user does not fit; or
 - does not check its arguments, and has failed on one. That is a guess, mainly for the simulated
   standard library of a `Program`.
+
+The simulator cannot always tell its own errors from yours. If a `Cluster` or the simulated standard
+library raises an exception on a line that uses a value you supplied, your code is blamed even if
+the value is valid. An internal error also goes unnoticed if your code catches it without logging
+it.
+
+A system error, such as `OSError`, that is raised to a hosted library is not a simulator bug.
 """
 
 import gc

@@ -15,6 +15,9 @@ needless leader changes is dropped, and a parameter is then halved instead.
 
 Advice is tested first on the runs that complete requests, then on those that never lose their
 quorum.
+
+No timers are tried if a lost quorum is the main cause. After brief outages, a shorter timer can
+still help, which `--vary` shows.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -32,8 +32,8 @@ COLUMNS = {
     "crashed or paused",
     "no_client_us": "measured time with no client up",
     "stopped_clients": "names of the clients that were down during the measurement",
-    "late_by_timeout": "availability that the same seed gains with a `request_timeout` of a "
-    "twentieth of the deadline; 0 if it gains none",
+    "late_by_timeout": "availability gained by repeating the run with faster client retries "
+    "(`request_timeout` = deadline / 20)",
     "unanswered": "number of measured requests with no response; they come last in each array",
     "deadline_us": "the response time above which a request is late",
     "latency_us": "time from each request's arrival to its response; a lower bound if there was "
@@ -42,15 +42,15 @@ COLUMNS = {
     "client's disk write",
     "throughput": "responses per second, from the warm-up until the run ends or all requests "
     "complete; bursty responses are measured from burst to burst",
-    "start_up_bias": "estimated relative difference between `throughput` and the open-loop load, "
-    "caused by responses starting after the warm-up",
-    "burst_bias": "relative difference between `throughput` and the open-loop load that a single "
-    "burst could explain",
+    "start_up_bias": "estimated relative error in open-loop `throughput` if the cluster was "
+    "still starting when the warm-up ended",
+    "burst_bias": "relative error in open-loop `throughput` that one burst of responses "
+    "could explain",
     "queue_grows": "whether latency grows steadily because the open-loop load exceeds capacity",
     "no_answer_us": "longest stall after the warm-up, during which clients waited and none got a "
     "response; idle time is excluded",
-    "no_answer_is_open": "whether `no_answer_us` is a lower bound, because the run ended during "
-    "that stall or an outage, or at some point no client was up",
+    "no_answer_is_open": "whether the longest stall may exceed `no_answer_us`, because the run "
+    "ended during a stall or outage, or all clients were down for a while",
     "ends_in_outage": "whether clients wait at the end without a quorum or a primary, or for much "
     "longer than usual",
     "timeout_wait_us": "reduction in `no_answer_us` with the `late_by_timeout` timeout; 0 if no "
@@ -60,8 +60,8 @@ COLUMNS = {
     "leader_changes": "number of times that a node took the lead after the warm-up, except at "
     "time 0",
     "false_elections": "number of leader changes while another primary was running",
-    "primary_failed": "1 if a primary, or every node that can lead, ever failed, crashed or "
-    "paused; 0 if only other potential leaders did",
+    "primary_failed": "1 if a fault stopped the primary (or all potential leaders); 0 if faults "
+    "stopped only standby leaders",
     "leaderless_us": "array with the length of each period without a running primary after the "
     "warm-up; a primary that is cut off counts as running",
     "quorum_up": "fraction of time after the warm-up with enough nodes up to form a quorum; any "

@@ -96,8 +96,9 @@ class LiveCluster:
 
     @untimed()
     def judge(self) -> tuple[Violation, ...]:
-        """Return the violations as if the run ended now, including `linearizability`, invariants
-        and `eventually`. For `liveness` and `Check.finish`, use `to_run`.
+        """Return the violations so far, including `linearizability`, invariants and `eventually`.
+        Checks that need a finished run, such as `liveness`, are omitted: call `to_run()` to get a
+        finished `Run` with their verdicts.
         """
         if not self._is_busy:
             self._simulation.check_invariants()

@@ -11,6 +11,8 @@ A subclass selects the scenario, and can add properties:
                 assert len(set(history)) == len(history)
 
     TestMine = Mine.TestCase
+
+The built-in `variations` apply only to the built-in scenario, and skip keys that the user changed.
 """
 
 from collections.abc import Callable, Collection, Sequence
@@ -84,8 +86,8 @@ class ClusterMachine(RuleBasedStateMachine):
         {"phase1": "stable"},
         {"phase1": "stable", **_HEARTBEATS},
     )
-    """Scenario changes, one of which is applied to each example. The defaults apply only to keys of
-    the default scenario that you have not changed.
+    """Dicts of scenario keys, such as `[{"acceptors": 3}, {"acceptors": 5}]`. Each example applies
+    one of them to `scenario`.
     """
 
     def __init_subclass__(cls) -> None:

@@ -89,12 +89,12 @@ def runs(
     For each example, it briefly fuzzes the scenario, and gives your test a failing run if it finds
     one, or else a random run. `runs(acceptors=3)` is short for `runs(scenarios(acceptors=3))`.
 
+    Always pass an argument: for compatibility, a bare `runs()` generates version 0.1.0's test cases
+    instead of `Run` objects.
+
     A run continues past violations until two leaders learn different values or a node raises an
     exception. Such an exception fails the test, unless the test reads `verdict`, `violations` or
     `first_violation`. `checks` works as in `simulate`.
-
-    For compatibility, `runs()` with no arguments generates version 0.1.0's test cases instead of
-    `Run` objects.
     """
     checks = names_of_checks(checks)
     if (scenario is None and not keys and checks == CHECKS) or "max_interventions" in keys:

@@ -7,6 +7,9 @@ fit into the remainder is skipped, and the error says so.
 If a test fails on liveness or on your own assertion, finding, shrinking and explaining the failure
 are limited to about 40 CPU seconds in total. A run too long for that is reported without its steps,
 and can be identified by a seed instead of a schedule. A very long run is not saved.
+
+If a very long run fails on liveness or on your own assertion, the error may lack an explanation or
+a failure file. This is because the work on such a failure is limited to about 40 CPU seconds.
 """
 
 from math import inf

@@ -4,6 +4,11 @@
      "pysyncobj": "0.3.17 #7b52009b", "adapter.py": "#9c1185a5"}
 
 A value has a version, a hash of the source, or both. Line ends do not count.
+
+These differences between Python versions can change a digest: exception messages and line numbers;
+the default pickle protocol; headers written by `http.server`, `urllib`, `gzip` and SQLite; how
+large file writes are chunked; the order in which `shutil.rmtree` removes files; and task ordering
+around `asyncio.wait_for` (changed in 3.12).
 """
 
 from collections.abc import Iterable, Mapping

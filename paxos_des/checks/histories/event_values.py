@@ -1,4 +1,9 @@
-"""Turns the parsed values of a history into data that models can compare."""
+"""Turns the parsed values of a history into data that models can compare.
+
+An operation is a tuple of its name followed by any key and values, such as `("cas", "x", 1, 2)`.
+Vectors become tuples, and `:a` becomes `"a"` (or `":a"` if the history contains both). If no
+built-in model supports the operation, put its key in the `key` field.
+"""
 
 # ruff: noqa: ANN401 - values of any history
 

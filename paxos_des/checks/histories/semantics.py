@@ -1,4 +1,8 @@
-"""What the operations of a history mean: under a built-in model, or under a user's function."""
+"""What the operations of a history mean: under a built-in model, or under a user's function.
+
+The built-in models also understand two-phase commit results: a write that returns `"commit"`
+succeeded, and one that returns `"abort"` had no effect.
+"""
 
 # ruff: noqa: ANN401 - values of any history
 

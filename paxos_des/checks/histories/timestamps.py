@@ -1,4 +1,9 @@
-"""Finds timestamps in the fields of a history that the formats do not define."""
+"""Finds timestamps in the fields of a history that the formats do not define.
+
+The verdict is `unknown` if the order of events is in doubt. This happens if a violation depends on
+the order of two events with the same time, or if an unrecognised timestamp field, such as `ts`,
+suggests a different order.
+"""
 
 import re
 from collections.abc import Mapping, Sequence

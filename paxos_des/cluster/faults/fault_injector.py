@@ -7,6 +7,9 @@ holds at once.
 A crash with `when = "after-send"` happens when the node sends a message just before a write or just
 after one becomes durable, or failing that, at the end of `duration`. Faults waiting for the same
 write cause a single crash, which lasts until the latest of them ends.
+
+A node stopped by several faults resumes when the last one ends, except that a crash cancels a
+pause. A node that is down cannot be paused.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping

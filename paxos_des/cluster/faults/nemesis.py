@@ -13,6 +13,13 @@ they are undone in the end. So is a pause of all nodes together.
 
 If the primary is a voter, nobody knows which one when a fault is drawn. So a drawn fault is checked
 again at its time, and is left out of the run and its schedule if it would exceed the bound.
+
+Permanent faults in Paxos spare one leader and a quorum of acceptors. All leaders survive if
+failover might be impossible, because heartbeats are off or the log is compacted. A node with a
+wiped or corrupted disk is never a survivor. If too few nodes remain, no permanent faults are
+injected.
+
+Whatever `nodes_needed` says, the `own` scenario can temporarily pause all nodes at once.
 """
 
 from collections import Counter

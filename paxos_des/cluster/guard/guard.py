@@ -8,6 +8,11 @@ such as coverage.py. On macOS and Windows, other threads' CPU time is included.
 
 A run stopped by `event_limit` replays exactly. An infinite loop that sends messages too slowly to
 hit that limit is stopped by CPU time instead, so its digest differs each time.
+
+Ctrl-C and pytest-timeout end a run without a violation, whereas `sys.exit()` or `pytest.fail()` in
+a node violates `no-exceptions`.
+
+`fuzz` stops at the first `RunawayError`, because each one takes seconds to detect.
 """
 
 import sys

@@ -2,6 +2,10 @@
 
 Under the default schedule (no random choices), `fsync-fails` raises no error; instead, the node
 crashes at its next file modification.
+
+The library may rewrite the data, or terminate through an exception, `sys.exit`, `os._exit` or
+`os.abort`. Terminating because of this error counts as a crash, not a violation. If only one task
+or thread terminates, the node keeps running.
 """
 
 import errno

@@ -2,6 +2,9 @@
 
 pyfakefs 6.3.2 cannot replace this module: it has no `mmap`, and its `fsync` does nothing, so it
 cannot tell what a crash or a loss of power leaves.
+
+In the simulated file system, the seed determines `listdir` and `glob` order, and reads do not
+update access times.
 """
 
 # ruff: noqa: ANN401, ARG002 - the signatures are those of `os`

@@ -1,4 +1,8 @@
-"""Runs a module of a hosted package as `python -m` does: see `Program.run_script`."""
+"""Runs a module of a hosted package as `python -m` does: see `Program.run_script`.
+
+If a script rejects its arguments, as `argparse` can, the command prints the reason and exits with
+2. Any other error exit violates `no-exceptions`.
+"""
 
 import asyncio
 import os

@@ -1,4 +1,9 @@
-"""Settings of the process that nodes can change. They last until the run ends."""
+"""Settings of the process that nodes can change. They last until the run ends.
+
+Like a real process, each node starts with its own environment variables, loggers and locale.
+Invariants run outside the nodes, so they do not see these settings. Limits set through `sys` and
+`gc`, such as the recursion limit, affect all nodes until the run ends.
+"""
 
 # ruff: noqa: ANN401 - a setting can have any value
 

@@ -1,6 +1,9 @@
 """Keeps nodes from real files, databases and C functions that were opened before the run.
 
 Their methods raise no audit event. Other code can use them as before.
+
+Some references escape this protection: `os.write` stored in a list, an open file's bound method, an
+open database or `mmap`, and anything created before `gc.freeze`.
 """
 
 # ruff: noqa: ANN401 - arguments are passed on

@@ -1,4 +1,7 @@
-"""The event loop of asyncio, with its own transports and streams, on a node's clock and sockets."""
+"""The event loop of asyncio, with its own transports and streams, on a node's clock and sockets.
+
+The simulated event loop fires timers 1 µs late, and never delivers signals.
+"""
 
 # ruff: noqa: ANN401 - the signatures are those of asyncio
 

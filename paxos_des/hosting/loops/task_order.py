@@ -3,6 +3,8 @@
 asyncio promises that the callbacks of `call_soon` run in order, and its transports and futures rely
 on that. Programs also rely on `create_task` or `set_result`, followed by `sleep(0)`, to let the
 other task run first. So a task overtakes only its neighbours that are ready for the same reason.
+
+Callbacks, timers and the first steps of new tasks keep their order.
 """
 
 # ruff: noqa: ANN401 - asyncio has no types for the parts of a handle

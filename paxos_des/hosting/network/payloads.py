@@ -1,4 +1,12 @@
-"""Reads bytes as JSON, msgpack or text, for people. It never unpickles, and runs no other code."""
+"""Reads bytes as JSON, msgpack or text, for people. It never unpickles, and runs no other code.
+
+A message name must be a Python identifier that the simulator does not use itself, so `vote-req`
+becomes `vote_req`, and `Request` becomes `Request_`. The `messages` line that `run` prints shows
+the final names.
+
+TCP control packets are named `Connect`, `Close` and so on. If your messages share these names,
+rename them in `describe`.
+"""
 
 # ruff: noqa: ANN401 - data of any library
 

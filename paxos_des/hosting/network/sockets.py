@@ -1,6 +1,10 @@
 """The kernel's part of TCP and UDP over IPv4, with the errors of Linux. Buffers have no limit.
 
 All TCP connections between two nodes share their ordered link, and end when it is reset.
+
+Unlike on Linux, buffers never fill, and a closed port is immediately reusable. Most socket options
+are ignored, but a zero `SO_LINGER` timeout works. An attempt to connect to a node that is down is
+not refused until the node restarts.
 """
 
 import errno

@@ -3,6 +3,16 @@
 All locks are real objects, whose methods are replaced in their classes. A node does not acquire
 them: it notes which of its threads holds which. So each node has a lock of a shared module to
 itself, and a crash leaves nothing locked.
+
+Create pools, queues and conditions in `main`, because nodes cannot share them. Locks are the
+exception: even in a shared module, each node gets its own copy.
+
+If threads wait for each other in a cycle, through locks or `join` calls without timeouts, the
+deadlock is reported as a `no-exceptions` violation. A plain `Lock` that one thread acquires and
+another releases does not count.
+
+Your invariants should not see a half-finished update. They are therefore skipped while a stalled
+thread holds a lock, and whenever they would have to wait for a lock themselves.
 """
 
 # ruff: noqa: ANN401, FBT001, FBT002 - the signatures are those of `threading`

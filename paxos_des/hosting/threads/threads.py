@@ -1,6 +1,9 @@
 """The threads of one life of a node. Each is a greenlet, and runs until it waits or stalls.
 
 The simulator's own stack is the *hub*. Each turn of a thread starts there, and the hub cannot wait.
+
+`sys.exit` terminates only the calling thread. A crash stops all threads without running their
+`finally` clauses.
 """
 
 # ruff: noqa: ANN401 - arguments are passed on

@@ -1,4 +1,8 @@
-"""Explains common mistakes in the code of a node."""
+"""Explains common mistakes in the code of a node.
+
+A timer that is longer than both the `horizon` and 10 s gets a warning, because it never fires and
+the user may have passed milliseconds.
+"""
 
 from collections import deque
 from collections.abc import Callable, Container, Hashable

@@ -6,8 +6,8 @@ Unless `clients_ask` is set, the first of these rules that matches any group sel
 clients contact:
 
 - The group defines `on_request`.
-- It defines `run`, or has a process that mentions `Request` and can receive one. `receive(Vote)`
-  cannot; `receive()` can, as can a call with unknown arguments.
+- It defines `run` and does not start it itself, or has a process that mentions `Request` and can
+  receive one. `receive(Vote)` cannot; `receive()` can, as can a call with unknown arguments.
 - It has a process that can receive a `Request`, and calls `reply` or `redirect`.
 - It starts a process, and the user has set `requests`.
 

@@ -21,6 +21,9 @@ With a custom state machine, a response's result is compared only with what the 
 
 - The command seems to lack a quorum of votes, but your custom message types might carry votes.
 - The response names no slot and has a custom operation or result, such as "busy".
+
+Without a state machine, client responses are still checked: by `durability` if every `Reply` gives
+its command's slot, and otherwise by `exactly-once`.
 """
 
 from typing import NamedTuple

@@ -4,7 +4,7 @@
 refusals, change nothing there. The other files are the same for all traces.
 
 The trace goes to `Events.tla` and the specification to `MultiPaxos.tla`; `Trace.tla` and
-`Trace.cfg` compare the two. Each event is matched with one action:
+`Trace.cfg` compare the two. Each Paxos step is matched with one action:
 
 - Sending a Prepare is `Phase1a`.
 - A durable promise is `Phase1b`, and a durable vote is `Phase2b`. The acceptor must not have

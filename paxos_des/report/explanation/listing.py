@@ -1,4 +1,12 @@
-"""An opened step: its cause, the lines that it runs with their values, and what the node has."""
+"""An opened step: its cause, the lines that it runs with their values, and what the node has.
+
+The result of a built-in function is shown only if it is assigned. A comprehension shows the
+collections it reads, not each item.
+
+If the node holds a lot of data, later lines omit collections of more than 64 items.
+
+If an invariant or an `eventually` function fails after the step, its lines are shown too.
+"""
 
 # ruff: noqa: ANN401 - data of any protocol
 

@@ -6,6 +6,12 @@ nothing that a protocol names can be taken for markup.
 
 Node attributes appear above the diagram, unless they are empty, constant or named with a leading
 underscore. Long lists show at most their last 16 items. `↺` marks a message from a node to itself.
+
+In the ballot table, promises that cover all slots appear only for the slot that is shown first.
+
+A report includes the code of the counterexample and of up to 300 other steps: the last ones before
+the violation, or the first ones of a passing run. It includes fewer if the run is long or the nodes
+hold a lot of data. Use `show --step` for the rest.
 """
 
 import gc

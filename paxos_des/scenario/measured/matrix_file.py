@@ -1,4 +1,7 @@
-"""Reads round trips between cities from a matrix or a list of pairs, in CSV or JSON."""
+"""Reads round trips between cities from a matrix or a list of pairs, in CSV or JSON.
+
+A triangular matrix applies in both directions only if it has at least three regions.
+"""
 
 import re
 from collections import Counter

@@ -1,4 +1,8 @@
-"""Splits a file of measured times into a header and rows. A list is a table with one column."""
+"""Splits a file of measured times into a header and rows. A list is a table with one column.
+
+In a table of percentiles, rows such as `n`, `mean` and `std dev` are skipped; an unrecognised row
+is an error.
+"""
 
 import re
 from itertools import islice, pairwise, product

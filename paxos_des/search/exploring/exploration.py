@@ -8,6 +8,12 @@ enables duplication, or on all links if it enables none.
 If the protocol has requests or calls `learned`, some schedule must complete a request or learn a
 value, or the verdict is `unknown`. The exception is a scenario with a permanent cut, where no
 progress is acceptable if you have an invariant and it holds.
+
+A node's writes are durable before its next handler runs, so a message sent with `waits=False` can
+only overtake writes from the same handler. No failure file is saved if a counterexample requires a
+crash between two writes that the simulated disk persists together.
+
+A bound method or closure in `self.invariants` makes the verdict `unknown`.
 """
 
 import gc

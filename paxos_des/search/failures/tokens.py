@@ -2,6 +2,10 @@
 
 It holds the scenario, the check, the schedule and the digest of a failure, in compressed form. The
 dictionary of the compression must never change: no token could be read any more.
+
+The compression dictionary, `px1-dictionary.json`, never changes, so old tokens stay readable.
+
+Tokens for sharing are at most 700 characters; tokens in printed commands can be longer.
 """
 
 import zlib

@@ -121,16 +121,15 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     scenario
         Omit it for the [default search](fuzzing.md#without-a-scenario), which tries many.
     seeds
-        A range, or a count: 100 means `range(100)`. None searches from 0 until `max_seconds`, or
-        `range(1000)` if there is no time limit.
+        A range, or a count: 100 means `range(100)`. By default, the search tries 1,000 seeds, or as
+        many as fit in `max_seconds` if you set that.
     strategy
         Name of a [strategy](fuzzing.md#strategies).
     checks
         Names of the checks to run, or ["safety"](../variants.md#safe-or-unsafe).
     jobs
         Number of worker processes. With more than one, each imports the main module, so guard it
-        with `if __name__ == "__main__":`. None starts in this process and uses all cores if the
-        search is long.
+        with `if __name__ == "__main__":`. With `jobs=None`, a long search uses all cores.
     executor
         An `Executor` to use instead, such as a Dask client's. `jobs` is then its worker count.
     max_failures

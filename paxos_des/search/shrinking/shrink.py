@@ -70,13 +70,23 @@ UNTOLD_S = 2.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Shrunk:
-    """The result of shrinking."""
+    """The result of shrinking.
+
+    Attributes
+    ----------
+    runs
+        Number of simulations.
+    before
+        Number of overrides before shrinking.
+    was_interrupted
+        Whether Ctrl-C ended it.
+    """
 
     failure: Failure  # the smallest failure that was found
-    runs: int  # number of simulations
+    runs: int
     is_minimal: bool  # whether shrinking finished, so no single override can be removed
-    before: int  # number of overrides before shrinking
-    was_interrupted: bool = False  # whether Ctrl-C ended it
+    before: int
+    was_interrupted: bool = False
     statistics: dict[str, PassStatistics] = field(default_factory=dict)  # by pass
 
     def __str__(self) -> str:

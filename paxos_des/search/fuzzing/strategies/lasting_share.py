@@ -10,6 +10,8 @@ incompatible with a deadline.
 
 If a liveness run violates safety, its counterexample is saved without the deadline, which plays no
 part in the bug.
+
+Runs with few events or a long `request_timeout` get extra time before they count as stuck.
 """
 
 from contextlib import suppress
