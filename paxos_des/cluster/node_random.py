@@ -69,7 +69,7 @@ class NodeGenerators:
 
 def running_generators() -> NodeGenerators | None:
     """Return the generators of the node that has made the current call, or None outside a node."""
-    if IN_SIGNAL_HANDLER.get() or _is_hosting():
+    if IN_SIGNAL_HANDLER.get() or _is_program_active():
         return None
     frame: FrameType | None = sys._getframe(1)
     preparing = None
@@ -202,7 +202,7 @@ class _Diversions:
     def find_spec(
         self, name: str, path: Sequence[str] | None, _: object = None
     ) -> ModuleSpec | None:
-        if name != _NUMPY or _is_hosting():
+        if name != _NUMPY or _is_program_active():
             return None
         spec = PathFinder.find_spec(name, path)
         if spec is not None:
@@ -216,7 +216,7 @@ class _Diversions:
             self._install_numpy()
 
 
-def _is_hosting() -> bool:
+def _is_program_active() -> bool:
     """Return whether a `Program` is active, which has its own simulated generators and imports."""
     return program_hooks().activity() in ("running", "ending", "importing")
 

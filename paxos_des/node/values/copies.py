@@ -74,12 +74,12 @@ def _write_test(kind: Any) -> str:
         f"(type(part := it.{name}) in scalars or id(part) in constants or is_new_constant(part))"
         for name in names or ()
     ]
-    if kind.__dictoffset__ and not _sets_only_fields(kind):
+    if kind.__dictoffset__ and not sets_only_fields(kind):
         tests.append("are_constant(vars(it).values())")
     return " and ".join(tests) or "True"
 
 
-def _sets_only_fields(kind: Any) -> bool:
+def sets_only_fields(kind: Any) -> bool:
     """Return whether only code that `dataclass` has generated initialises a frozen class."""
     code = getattr(vars(kind).get("__init__"), "__code__", None)
     is_generated = code is not None and "__dataclass_builtins_object__" in code.co_freevars

@@ -18,11 +18,11 @@ from paxos_des.node.values.classes import (
     FunctionsByClass,
     fields_of,
 )
-from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
+from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT, sets_only_fields
 from paxos_des.node.values.equality import ANY_OBJECT, CONTENT, Outer, back_reference, recorded
 from paxos_des.node.values.objects import (
     LAYOUTS,
-    attributes_of,
+    all_attributes,
     built_in_scalar,
     is_numpy_scalar,
     is_plain_class,
@@ -139,7 +139,7 @@ def _has_json(value: Any) -> bool:
 
 def message_fields(message: object) -> dict[str, Any]:
     """Return all parts of a message, under the names that they have in a trace."""
-    fields = message.fields() if isinstance(message, Parcel) else attributes_of(message)
+    fields = message.fields() if isinstance(message, Parcel) else all_attributes(message)
     if "type" not in fields:
         return fields
     free_name = _free_name("type")
@@ -249,7 +249,7 @@ def _write_table(kind: Any) -> str:
         for name in names
     ]
     table = "{" + ", ".join((f"'type': {kind.__name__!r}", *items)) + "}"
-    if layout.has_dict:
+    if layout.has_dict and not sets_only_fields(kind):
         table += " if layouts[type(it)].declared.issuperset(it.__dict__) else of_object(it)"
     config = getattr(kind, "__struct_config__", None)
     names_its_type = config is not None and config.tag_field == "type" and not config.array_like

@@ -162,7 +162,7 @@ def undeclared_attributes(value: object) -> dict[str, Any]:
     }
 
 
-def attributes_of(value: object) -> dict[str, Any]:
+def all_attributes(value: object) -> dict[str, Any]:
     """Return the declared fields of a value, followed by its other attributes."""
     kind: Any = type(value)
     declared = {name: getattr(value, name) for name in fields_of(kind)[0] or ()}

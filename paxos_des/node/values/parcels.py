@@ -34,7 +34,7 @@ class Parcel:
         return repr(self.content)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return wrapped, (self.content,)
+        return as_sent, (self.content,)
 
     @property
     def has_named_parts(self) -> bool:
@@ -53,7 +53,7 @@ class Parcel:
         return {key: part for key, part in content.items() if key != "type" or _tag(part) != name}
 
 
-def wrapped(message: Any) -> Any:
+def as_sent(message: Any) -> Any:
     """Return a message as it travels."""
     kind: Any = type(message)
     if fields_of(kind)[0] is not None or (is_plain_class(kind) and kind is not SimpleNamespace):

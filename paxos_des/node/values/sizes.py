@@ -20,7 +20,7 @@ from paxos_des.errors import (
     short_repr,
 )
 from paxos_des.node.values.classes import fields_of
-from paxos_des.node.values.objects import attributes_of, is_array, is_plain_class
+from paxos_des.node.values.objects import all_attributes, is_array, is_plain_class
 from paxos_des.node.values.parcels import Parcel
 from paxos_des.support.code_caches import code_cache
 
@@ -39,7 +39,7 @@ def wire_size_of(value: Any, outer: tuple[int, ...] = ()) -> int:  # noqa: PLR09
         return len(value)
     if kind is tuple:
         return FRAME_BYTES + sum(map(wire_size_of, value, repeat(outer)))
-    if _declares_size(kind) or (is_plain_class(kind) and "wire_size" in attributes_of(value)):
+    if _declares_size(kind) or (is_plain_class(kind) and "wire_size" in all_attributes(value)):
         return _declared_size(value)
     if value is None or kind is bool or isinstance(value, Enum):
         return 1
@@ -63,7 +63,7 @@ def _parts_of(value: Any) -> Iterable[Any] | None:
     if isinstance(value, (tuple, list, deque, set, frozenset)):
         return value
     is_object = names is not None or is_plain_class(kind)
-    return attributes_of(value).values() if is_object else None
+    return all_attributes(value).values() if is_object else None
 
 
 @code_cache(maxsize=1024)
