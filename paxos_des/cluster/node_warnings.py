@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import simpy
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.slow_start import timeout_users
 from paxos_des.node import Receive, Request
 from paxos_des.node.runtime.inbox import Inbox
 from paxos_des.node.runtime.runtime import Runtime
@@ -19,10 +20,10 @@ def node_warnings(cluster: Cluster) -> dict[str, str]:
     """Return the warnings by subject. They name classes, not nodes, so that runs can be counted."""
     roster, found = cluster.roster, {}
     if roster.has_long_timer:
+        unit = ", or shorten env.timeout with time_unit" if timeout_users(roster) else ""
         found["long timer"] = (
             f"a timeout never fires, because it is longer than the horizon of "
-            f"{format_duration(roster.horizon_us)}: times are in seconds (raise horizon, or give "
-            "self.env a shorter unit with the class keyword time_unit)"
+            f"{format_duration(roster.horizon_us)}: times are in seconds (raise horizon{unit})"
         )
     is_inactive = None in (roster.first_contact_us, roster.first_learned_us)
     for name in roster.names:

@@ -8,6 +8,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.node.runtime.messages import Request
 from paxos_des.node.runtime.own_methods import calls
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.time_unit import time_unit_us
@@ -15,6 +16,8 @@ from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.event_kinds import event_of_call
+from paxos_des.support.code_caches import code_cache
+from paxos_des.support.reachable_code import code_of
 
 IDLE_SHARE = 0.9
 """A protocol is idle if it is so in this share of the runs. A random timeout is sometimes short."""
@@ -26,22 +29,37 @@ class Start(NamedTuple):
     """When the nodes of a run began to work. If they never did, it is a lower bound."""
 
     time_us: int
-    env_users: tuple[type, ...]  # the classes that have used `self.env`
+    env_users: tuple[type, ...]  # see `timeout_users`
 
 
 def start_of(cluster: Cluster) -> Start | None:
     """Return when a finished run started; None if more time would not have helped."""
     roster = cluster.roster
     decided = [at for at in (roster.first_learned_us, roster.first_reply_us) if at is not None]
-    # Nodes may greet each other or forward requests long before the timeout that starts their work.
-    contact_us = roster.first_timed_contact_us or roster.first_contact_us
+    contact_us = roster.first_contact_us
+    if (
+        decided
+        and roster.first_timed_contact_us not in (None, contact_us)
+        and _only_greets(cluster)
+    ):
+        contact_us = roster.first_timed_contact_us
     if contact_us is None:
         start_us = min(decided) if decided else _next_timer_us(cluster)
     elif decided and (roster.first_reply_us is not None or contact_us != roster.first_contact_us):
         start_us = min(contact_us, max(decided))
     else:  # a value that a node learns on its own does not test the protocol
         start_us = contact_us
-    return None if start_us is None else Start(start_us, _env_users(roster))
+    return None if start_us is None else Start(start_us, timeout_users(roster))
+
+
+def _only_greets(cluster: Cluster) -> bool:
+    """Return whether the nodes sent no more, before a timeout made them send, than one round trip
+    to each peer for each start and each request.
+    """
+    names = cluster.roster.names
+    starts = sum(1 + cluster.machines[name].crashes for name in names)
+    causes = starts + cluster.network.sent_by_type.get(Request, 0)
+    return cluster.roster.early_contacts <= 2 * len(names) * causes
 
 
 def _next_timer_us(cluster: Cluster) -> int | None:
@@ -58,8 +76,15 @@ def _next_timer_us(cluster: Cluster) -> int | None:
     return min(times_us, default=None)
 
 
-def _env_users(roster: Roster) -> tuple[type, ...]:
-    return tuple({type(one.node): None for one in roster.runtimes.values() if one.node_env})
+def timeout_users(roster: Roster) -> tuple[type, ...]:
+    """Return the classes for which `time_unit` makes a difference."""
+    kinds = {type(one.node): None for one in roster.runtimes.values() if one.node_env}
+    return tuple(filter(_names_timeout, kinds))
+
+
+@code_cache(maxsize=256)
+def _names_timeout(kind: type) -> bool:
+    return any(map(code_of(kind).may_use, ("timeout", "Timeout")))
 
 
 def why_idle(start: Start | None, scenario: Scenario) -> str | None:
@@ -73,6 +98,18 @@ def why_idle(start: Start | None, scenario: Scenario) -> str | None:
     subject = "the run" if nemesis is None else "the faults"
     finding = f"the protocol was idle until {subject} had ended at {format_duration(end_us)}"
     return f"{finding}: {_advice(start.env_users, start_us, has_nemesis=nemesis is not None)}"
+
+
+def why_faults_are_short(start: Start | None, scenario: Scenario) -> str | None:
+    """Return advice if a run waited at least twice as long to start as the longest fault lasts."""
+    nemesis = scenario.nemesis
+    if start is None or nemesis is None:
+        return None
+    longest_us = nemesis.lasts_us[1]
+    if start.time_us < 2 * max(longest_us, USUAL_START_US):
+        return None
+    advice = _advice(start.env_users, start.time_us, has_nemesis=True)
+    return f"faults that last as long as the protocol's first timeout: {advice}"
 
 
 def _advice(env_users: tuple[type, ...], start_us: int, *, has_nemesis: bool) -> str:
@@ -98,11 +135,13 @@ def _advice(env_users: tuple[type, ...], start_us: int, *, has_nemesis: bool) ->
         f'time_unit="{unparse_duration(max(1, time_unit_us(kind) // factor))}")`'
         for kind in env_users
     )
+    if any(calls(kind, name) for kind in env_users for name in ("sleep", "set_timer", "receive")):
+        classes += " (sleep, set_timer and receive always take seconds)"
     return f"shorten the unit of self.env with {classes}, or set {keys}"
 
 
 def common_reason(reasons: Counter[str], runs: int) -> str | None:
-    """Return the most frequent result of `why_idle`, if nearly all runs have one."""
+    """Return the most frequent advice, if nearly all runs have some."""
     if not runs or reasons.total() < IDLE_SHARE * runs:
         return None
     return max(sorted(reasons), key=reasons.__getitem__)

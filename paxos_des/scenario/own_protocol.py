@@ -480,7 +480,8 @@ def _require_protocol(name: str, path: Path) -> None:
     files = (path.with_name(f"{module.decode()}.py") for module in beside)
     uses_us = any(b"paxos_des" in _source_of(one, str(one)) for one in files if one.is_file())
     if b"paxos_des" not in source and not uses_us:
-        reject("protocol", name, "a file that imports paxos_des")
+        advice = ": wrap your SimPy model in a Node (docs/simpy.md)" if b"simpy" in source else ""
+        reject("protocol", name, f"a file that imports paxos_des{advice}")
 
 
 def _source_of(path: Path, where: str) -> bytes:

@@ -160,7 +160,23 @@ def test_a_search_of_an_idle_protocol_is_unknown_and_its_advice_works(params):
     assert search(Slow, params=params, **keys).verdict == "ok"
 
 
+@pytest.mark.parametrize("after", [3, 0.3])
+def test_a_search_says_if_its_faults_are_too_short_for_the_protocol(after):
+    report = search(Slow, params={"after": after})
+
+    assert report.verdict == "ok"
+    assert ('time_unit="100ms"' in str(report.not_tried)) == (after == 3)
+
+
+class Echoes(Slow):
+    def on_message(self, sender, message):
+        super().on_message(sender, message)
+        if self.now < 1:
+            self.send(sender, message)
+
+
 def test_a_busy_protocol_that_decides_late_is_not_idle():
+    assert search(Echoes, params={"greets": True}, duplicate=0).verdict == "ok"
     assert search(Slow, params={"polls": True, "chats": True}).verdict == "ok"
 
 

@@ -21,7 +21,7 @@ def wrong_yield(message: str, yielded: object) -> TypeError:
 def advice_for(error: BaseException, kind: type[object], *, is_new: bool) -> str | None:
     """Return what to change, if that is known. `is_new` means that the constructor has failed."""
     if vars(error).get("has_yielded_none"):
-        return "`send` needs no `yield`, and neither does any call that returns None"
+        return "`send` needs no `yield`, and a helper that you yield must return an event"
     if isinstance(error, StopSimulation):
         return "a node cannot end the run, so remove StopSimulation and set stop_when or horizon"
     if is_new and not accepts(kind.__init__, 1):
