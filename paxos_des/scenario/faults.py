@@ -68,15 +68,14 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     kind: FaultKind  # `heal-link` is written `heal`, with two names; `heal-all` is `heal = "all"`
     nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
-    """How long the fault lasts. Afterwards, `fsync-fails` restarts the node, while `corrupt` and
-    `misdirected-write` crash and restart it so that it reads the damage. By default, `wipe` and
-    `power-loss` last 1 ms, and other faults last until another fault ends them.
+    """How long the fault lasts: by default, until another fault ends it, or 1 ms for `wipe` and
+    `power-loss`. When `corrupt`, `misdirected-write` or `fsync-fails` ends, the node restarts and
+    reads its disk again.
     """
     when: When = "now"
-    """When to crash: `now`, or during the node's next disk write, either `before-durable` or
-    `after-durable`. `after-send` tests for sending too early: the node crashes for 1 ms on a send
-    that is close to a write. It requires a nonzero `fsync`. `duration` is always measured from
-    `at`.
+    """When to crash. `before-durable` and `after-durable` wait for the node's next disk write, and
+    that wait counts towards `duration`. `after-send` catches a node that replies before its write
+    is durable, by crashing it for 1 ms just after it sends. This needs a nonzero `fsync`.
     """
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""

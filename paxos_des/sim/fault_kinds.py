@@ -156,8 +156,9 @@ RULES: dict[FaultKind, Rule] = {
         (), ("asks", "operation"), says="let {aim} send one more request", hits="clients"),
     "leave": Rule(
         "leave", "node",
-        "The node stays crashed or disconnected (see `state`). To test the other nodes, each "
-        "active client then sends requests until one completes.", ("state",), ("peer",),
+        "The node stays crashed or disconnected (see `state`). Each active client then sends "
+        "requests until it gets a response, to test that the other nodes still work.",
+        ("state",), ("peer",),
         says="leave {aim} behind", needs="disk", hits="servers"),
     "timeout": Rule(
         "timeout", "node", "The node's next timer fires now, even if it is held.", (), ("timer",),

@@ -49,8 +49,8 @@ COLUMNS = {
     "queue_grows": "whether latency grows steadily because the open-loop load exceeds capacity",
     "no_answer_us": "longest stall after the warm-up, during which clients waited and none got a "
     "response; idle time is excluded",
-    "no_answer_is_open": "whether the longest stall may exceed `no_answer_us`, because the run "
-    "ended during a stall or outage, or all clients were down for a while",
+    "no_answer_is_open": "whether `no_answer_us` is only a lower bound. This happens if the run "
+    "ends during a stall or outage, or if no client was up to observe one",
     "ends_in_outage": "whether clients wait at the end without a quorum or a primary, or for much "
     "longer than usual",
     "timeout_wait_us": "reduction in `no_answer_us` with the `late_by_timeout` timeout; 0 if no "
@@ -64,18 +64,18 @@ COLUMNS = {
     "stopped only standby leaders",
     "leaderless_us": "array with the length of each period without a running primary after the "
     "warm-up; a primary that is cut off counts as running",
-    "quorum_up": "fraction of time after the warm-up with enough nodes up to form a quorum; any "
-    "set of nodes that completed a write counts as one. A custom protocol needs a "
-    "majority, or its `nodes_needed`",
+    "quorum_up": "fraction of time after the warm-up with enough nodes up to form a quorum. For "
+    "a custom protocol, that means a majority, or its `nodes_needed`. If fewer nodes manage to "
+    "complete a write, they count as a quorum too",
     "messages": "number of messages between servers in the whole run; for Paxos, only Prepare, "
     "Promise, Accept, Accepted and Nack",
     **hooks_of(protocol_named(DEFAULT_PROTOCOL), "summary").sweep_columns,
     "simulated_us": "simulated time of the whole run",
     "measured_from_us": "end of the warm-up",
     "measured_until_us": "latest arrival time for a measured request",
-    "late_fault_us": "time of the first fault that came too late to be measured, after every "
-    "measured request completed or missed its deadline; excludes ongoing random or repeating "
-    "faults",
+    "late_fault_us": "time of the first fault that came too late to affect availability: every "
+    "measured request had already completed or missed its deadline. Ongoing random or repeating "
+    "faults do not count",
     MISSED_MARKS: "the marks in `must_reach` that the run did not reach, as a JSON list",
     REVIVED: "number of failed nodes that a `heal`, the nemesis or `extend` brought back early",
     DECIDED: "for a custom protocol without clients: 1 if a node called `learned` at any time in "

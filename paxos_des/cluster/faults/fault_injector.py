@@ -10,6 +10,14 @@ write cause a single crash, which lasts until the latest of them ends.
 
 A node stopped by several faults resumes when the last one ends, except that a crash cancels a
 pause. A node that is down cannot be paused.
+
+To add a link fault:
+
+1. List it in `_ON_LINKS`, and in the `ends` of the `heal-link` rule.
+2. If it takes no amount, also list it in `LINK_SWITCHES`.
+3. Implement its `LinkFaults` field in `sim/network.py` and `sim/ordered_network.py`.
+
+`Effects` already counts the messages that a link fault affects.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -75,7 +75,7 @@ def primary_alone(leaders: Names, acceptors: Names, primary: NodeId, _: int) -> 
 
 
 def quorum_loss(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> set[Link]:
-    """Let the primary reach only a minority, and one other leader, which reaches all acceptors.
+    """Cut the primary off from most acceptors, but not from a standby that reaches them all.
 
         P --- L --- a a a a a         a few of them hear P too
 

@@ -20,7 +20,7 @@ SHAPES = {
     "bridge": "Divide the nodes into two groups, except for one node that reaches both.",
     "ring": "Let each node reach a different majority: its neighbours on a ring.",
     "primary-alone": "Cut the primary off from all other nodes.",
-    "quorum-loss": "Let all nodes reach only one node, which is not the primary.",
+    "quorum-loss": "Connect the nodes in a star whose centre is not the primary.",
     "constrained-election": "Cut the primary off, and let all others reach only one node.",
     "chained": "Connect the nodes in a chain, with the primary at one end.",
 }
