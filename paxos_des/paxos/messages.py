@@ -70,8 +70,8 @@ class Nack(Message, frozen=True, gc=False):
 
 
 class Heartbeat(Message, frozen=True, gc=False):
-    """Announces that the sender is primary and has learned all slots below `learned`. With
-    ballot-based elections, `ballot` is the one in which it became primary.
+    """Announces that the sender is primary and has learned all slots below `learned`. If elections
+    compare ballots, it also carries the sender's winning `ballot`.
     """
 
     IDENTITY = ()
@@ -111,8 +111,9 @@ class CatchUpRequest(Message, frozen=True, gc=False):
 
 
 class CatchUp(Message, frozen=True, gc=False):
-    """Gives a leader the chosen `values` starting at `from_slot`, preceded by a `snapshot` if the
-    requested slots are truncated. The sender has learned all slots below `learned`.
+    """Sends a lagging leader the chosen `values` starting at `from_slot`. It includes a `snapshot`
+    if the leader needs slots that have been compacted. `learned` is the sender's first unlearned
+    slot.
     """
 
     IDENTITY = ("from_slot",)

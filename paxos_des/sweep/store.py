@@ -103,8 +103,8 @@ class ResultStore:
 
 
 def load_table(path: str | Path) -> pd.DataFrame:
-    """Load the Parquet table that a sweep saved. Prefer this to `pandas.read_parquet`, after which
-    `to_csv` would abbreviate arrays of over 1,000 latencies.
+    """Load the Parquet table that a sweep saved. If you use `pandas.read_parquet` instead,
+    exporting to CSV truncates arrays of over 1,000 latencies.
 
     Raises
     ------

@@ -97,8 +97,7 @@ class LiveCluster:
     @untimed()
     def judge(self) -> tuple[Violation, ...]:
         """Return the violations so far, including `linearizability`, invariants and `eventually`.
-        Checks that need a finished run, such as `liveness`, are omitted: call `to_run()` to get a
-        finished `Run` with their verdicts.
+        For checks that need a finished run, such as `liveness`, use `to_run().verdicts`.
         """
         if not self._is_busy:
             self._simulation.check_invariants()
@@ -149,7 +148,9 @@ class LiveCluster:
                 self._injector.apply(found)
 
     def request(self, client: NodeId, operation: None = None) -> None:
-        """Have a client send the next request in the workload. `operation` is not supported."""
+        """Have a client send the next request in the workload. Omit `operation`, which exists only
+        for compatibility.
+        """
         if operation is not None:  # as in version 0.1.0
             message = "request takes only the client: the scenario's `operations` say what it asks"
             raise InputError(message)

@@ -128,8 +128,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     checks
         Names of the checks to run, or ["safety"](../variants.md#safe-or-unsafe).
     jobs
-        Number of worker processes. With more than one, each imports the main module, so guard it
-        with `if __name__ == "__main__":`. With `jobs=None`, a long search uses all cores.
+        Number of worker processes; None lets a long search use all cores. Workers import your
+        script, so guard it with `if __name__ == "__main__":`.
     executor
         An `Executor` to use instead, such as a Dask client's. `jobs` is then its worker count.
     max_failures
@@ -139,8 +139,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     shrink
         If false, report and save failures without shrinking them.
     folder
-        Directory for failure files and the journal. Rerunning a search resumes it, unless your code
-        or an adjacent data file has changed.
+        Where to save failures and progress, so that an interrupted search can resume. If you edit
+        your code or a data file next to it, the search starts over.
     save
         Called with each shrunk failure and its path.
     on_progress
