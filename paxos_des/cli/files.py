@@ -143,10 +143,12 @@ def choices_of(header: TraceHeader) -> str:
 
 def suite_with_code(path: Path, header: TraceHeader, *, trust: bool) -> tuple[Scenario, Suite]:
     """Return the scenario of a saved trace, as `scenario_of_trace` does, and its checks."""
-    scenario = scenario_of_trace(path, header, trust=trust)
+    scenario = judged = scenario_of_trace(path, header, trust=trust)
     with naming_versions(header.made_with):
+        if header.own_model and "value_rules" not in header.scenario:
+            judged = scenario.replace(value_rules="v1")  # its results lack undeclared attributes
         return scenario, make_saved_suite(
-            scenario, header.checks, header.version, header.eventually, header.protocol
+            judged, header.checks, header.version, header.eventually, header.protocol
         )
 
 

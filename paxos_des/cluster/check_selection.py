@@ -25,7 +25,10 @@ HISTORY_CHECKS = frozenset((*CHECKS, *LAWS)) - {"no-exceptions"}
 
 @once_per_scenario
 def make_check_context(scenario: Scenario) -> CheckContext:
-    return scenario.definition.check_context(scenario)
+    context = scenario.definition.check_context(scenario)
+    if scenario.value_rules == "v1":
+        context = compat("old_values").with_declared_results(context)
+    return context
 
 
 def known_checks(scenario: Scenario) -> tuple[str, ...]:

@@ -94,11 +94,11 @@ _SPARE = NodeGenerators(0, {})
 """For code that runs once per process or scenario. Otherwise the first run would be different."""
 
 
-def _generators_of(runtime: Runtime) -> NodeGenerators:
+def _generators_of(runtime: Runtime) -> NodeGenerators | None:
     if not hasattr(runtime, "generators"):
         seeded_by_nodes = _SEEDED_BY_NODES.setdefault(runtime.roster, {})
         runtime.generators = NodeGenerators(runtime.random_seed(), seeded_by_nodes)
-    generators: NodeGenerators = runtime.generators
+    generators: NodeGenerators | None = runtime.generators
     return generators
 
 

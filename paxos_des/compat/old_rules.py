@@ -12,6 +12,7 @@ from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.compat.old_choices import NETWORKS, UnreliableDisk
 from paxos_des.compat.old_inboxes import opens_inbox
 from paxos_des.compat.old_timers import RefusedLongTimers, RoundedTime
+from paxos_des.compat.old_values import DeclaredValues
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import ClientConfig
@@ -101,6 +102,8 @@ class OldBuilder(Builder):
         if scenario.timer_rules == "v1":
             self.machine_type = with_rule(self.machine_type, RoundedTime)
             self.roster_type = RefusedLongTimers
+        if scenario.value_rules == "v1":
+            self.machine_type = with_rule(self.machine_type, DeclaredValues)
 
     def make_node(
         self, cluster: ClusterParts, clients: ClientConfig, name: NodeId

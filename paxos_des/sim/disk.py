@@ -92,6 +92,7 @@ class Disk:
     _has_error = False
     _failures = 0  # that faults have asked for
     damaged_reads = 0  # recoveries that have found damage
+    name_batch: Callable[[WriteBatch], dict[str, Any]] = staticmethod(batch_name)
 
     def __init__(
         self,
@@ -342,7 +343,7 @@ class Disk:
             )
         if not choices.has_keys(place):
             return delay_us
-        name = choices.name_next(place, batch, batch_name)
+        name = choices.name_next(place, batch, self.name_batch)
         return int(choices.answer("fsync", place, name, delay_us, default_us))
 
     def _choose_kept(self, number: int, kept_max: int) -> int:

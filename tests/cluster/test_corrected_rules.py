@@ -155,7 +155,7 @@ def test_a_run_that_no_rule_can_change_states_none():
     ]), (), "agreement")  # fmt: skip
 
     stated = {one.key for one in CORRECTIONS} & failure.to_dict()["scenario"].keys()
-    assert stated == {"default_random", "timer_rules"}
+    assert stated == {"default_random", "timer_rules", "value_rules"}
     assert "_rules=" not in repr(failure.replay())
 
 

@@ -1,6 +1,7 @@
 """Each key selects its old rule by itself, and no other key selects that rule."""
 
 import pickle
+from collections import Counter
 from dataclasses import dataclass
 
 import pytest
@@ -33,6 +34,13 @@ class Draws(Node):
     def run(self):
         yield self.env.timeout(0.001)
         self.learned(0, self.random.random())
+
+
+class Signs(Node):
+    def on_start(self):
+        value = Counter()
+        value.author = self.name
+        self.learned(0, value)
 
 
 class Naps(Node):
@@ -114,6 +122,10 @@ def the_time_is_rounded(keys):
     return fails(PEERS | keys, protocol=ReadsTime)
 
 
+def an_attribute_is_ignored(keys):
+    return not fails(PEERS | keys, protocol=Signs)
+
+
 def storage_is_empty_in_init(keys):
     faults = [{"at": "30ms", "crash": "acceptor-0", "duration": "1ms"}]
     return fails(PAXOS | keys, protocol=ReadsEarly, faults=faults, stop_when="horizon")
@@ -169,6 +181,7 @@ SYMPTOMS = [
     ("inbox_rules", an_early_message_is_an_error),
     ("crash_rules", a_crash_outlasts_its_duration),
     ("timer_rules", the_time_is_rounded),
+    ("value_rules", an_attribute_is_ignored),
     ("role_rules", storage_is_empty_in_init),
     ("mutant_rules", a_mutant_has_a_second_bug),
     ("mutant_rules", a_mutant_is_used_with_unsuitable_quorums),

@@ -10,7 +10,15 @@ import pytest
 
 from paxos_des import Scenario, compat, simulate
 
-RULES = {"old_choices", "old_mutants", "old_role_checks", "old_rules", "old_suites", "old_timers"}
+RULES = {
+    "old_choices",
+    "old_mutants",
+    "old_role_checks",
+    "old_rules",
+    "old_suites",
+    "old_timers",
+    "old_values",
+}
 OTHERS = {module.name for module in iter_modules(compat.__path__)} - RULES
 ADDED = {
     "old_choices.FirstComeNetwork": {"_rank"},

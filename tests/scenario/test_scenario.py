@@ -100,6 +100,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "record_rules",
         "progress_rules",
         "timer_rules",
+        "value_rules",
         "clients_ask",
         "client_routing",
         "recovery_bound",

@@ -9,7 +9,8 @@ from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.storage import Storage, StoredLog, StoredMap, Write
 from paxos_des.node.values import copy_of, fields_of, same_value
 from paxos_des.node.values.classes import SCALARS
-from paxos_des.node.values.objects import LAYOUTS, is_plain_class, undeclared_attributes
+from paxos_des.node.values.equality import AS_TRACED, recorded
+from paxos_des.node.values.objects import LAYOUTS, is_plain_class, traced_attributes
 
 WATCHED_MAX = 100
 """How many stored values are looked at after each event, to see whether they changed in place."""
@@ -69,13 +70,16 @@ class WatchedValues(dict[tuple[str, Any], Any]):
                 is_same = _has_same_parts(value, written)
             except RecursionError:  # a cycle
                 is_same = False
-            if not is_same and not same_value(value, written):
+            if not is_same and not self._is_equal(value, written):
                 what = f"storage[{item!r}]" + ("" if key is None else f"[{key!r}]")
                 message = (
                     f"{what} was changed in place, which is not written: assign it again, or use "
                     "storage.log or storage.map"
                 )
                 refuse(ValueError(message))
+
+    def _is_equal(self, value: object, written: object) -> bool:
+        return same_value(recorded(value, AS_TRACED), recorded(written, AS_TRACED))
 
 
 def _has_same_parts(value: Any, copied: Any) -> bool:  # noqa: PLR0911 - one for each kind of data
@@ -105,7 +109,7 @@ def _has_same_parts(value: Any, copied: Any) -> bool:  # noqa: PLR0911 - one for
 
 
 def _has_same_attributes(value: object, copied: object) -> bool:
-    attributes, written = undeclared_attributes(value), undeclared_attributes(copied)
+    attributes, written = traced_attributes(value), traced_attributes(copied)
     return not (attributes or written) or _has_same_parts(attributes, written)
 
 

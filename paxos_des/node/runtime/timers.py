@@ -32,13 +32,17 @@ class TimerNames(dict[Timer | bytes, Any]):
             timer = Timer(str.__str__(name))
         else:
             name = copy_of(name, "set_timer")
-            kind = f" ({type(name).__name__})".encode()
-            key = value_key(name) + kind
-            if key not in self:
-                short = Timer((msgspec.json.encode(to_json(name)) + kind).decode())
-                self[key] = Timer(f"{short.name} {len(self)}") if short in self else short
-            timer = self[key]
+            timer = self._timer_of_data(name)
         self[timer] = name
+        return timer
+
+    def _timer_of_data(self, name: object) -> Timer:
+        kind = f" ({type(name).__name__})".encode()
+        key = value_key(name) + kind
+        if key not in self:
+            short = Timer((msgspec.json.encode(to_json(name)) + kind).decode())
+            self[key] = Timer(f"{short.name} {len(self)}") if short in self else short
+        timer: Timer = self[key]
         return timer
 
     def name_of(self, timer: Timer) -> object:

@@ -22,11 +22,11 @@ from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT, sets_onl
 from paxos_des.node.values.equality import ANY_OBJECT, CONTENT, Outer, back_reference, recorded
 from paxos_des.node.values.objects import (
     LAYOUTS,
-    all_attributes,
     built_in_scalar,
+    declared_fields,
     is_numpy_scalar,
     is_plain_class,
-    undeclared_attributes,
+    traced_attributes,
 )
 from paxos_des.node.values.parcels import Parcel
 
@@ -65,10 +65,10 @@ def to_json(value: Any, outer: Outer = ()) -> Any:  # noqa: C901, PLR0911 - one 
         return _items_to_json(value, outer)
     elif not is_plain_class(kind):
         table[CONTENT] = _content_to_json(value, outer)
-        if not undeclared_attributes(value):
+        if not traced_attributes(value):
             return table[CONTENT]
     if LAYOUTS[kind].is_open:
-        for name, part in undeclared_attributes(value).items():
+        for name, part in traced_attributes(value).items():
             table[name] = to_json(part, outer)
     return table
 
@@ -121,7 +121,7 @@ def _has_json(value: Any) -> bool:
         parts = value
     elif isinstance(value, Enum):
         parts = (value.value,)
-    elif LAYOUTS[kind].is_open and undeclared_attributes(value):
+    elif LAYOUTS[kind].is_open and traced_attributes(value):
         return False
     elif isinstance(value, (list, tuple)):
         parts = value
@@ -138,8 +138,11 @@ def _has_json(value: Any) -> bool:
 
 
 def message_fields(message: object) -> dict[str, Any]:
-    """Return all parts of a message, under the names that they have in a trace."""
-    fields = message.fields() if isinstance(message, Parcel) else all_attributes(message)
+    """Return the parts of a message, under the names that they have in a trace."""
+    if isinstance(message, Parcel):
+        fields = message.fields()
+    else:
+        fields = declared_fields(message) | traced_attributes(message)
     if "type" not in fields:
         return fields
     free_name = _free_name("type")

@@ -103,6 +103,7 @@ class Layout:
         self.cached: set[str] = set()
         self.has_dict = False
         extends_built_in = issubclass(kind, CONTAINERS + IMMUTABLE_BASES)
+        self.has_content = bool(names) or extends_built_in
         is_data = names is not None or extends_built_in or is_plain_class(kind)
         if is_data and not (issubclass(kind, Enum) or hasattr(kind, "COPIED_AS")):
             self.has_dict = bool(kind.__dictoffset__)
@@ -162,8 +163,23 @@ def undeclared_attributes(value: object) -> dict[str, Any]:
     }
 
 
+def traced_attributes(value: object) -> dict[str, Any]:
+    """Return the undeclared attributes that count in a message or a stored value.
+
+    If a value has declared fields or built-in content, its private attributes are usually caches,
+    which change on reading or differ between processes. They are omitted.
+    """
+    attributes = undeclared_attributes(value)
+    if attributes and LAYOUTS[type(value)].has_content:
+        return {name: part for name, part in attributes.items() if not name.startswith("_")}
+    return attributes
+
+
+def declared_fields(value: object) -> dict[str, Any]:
+    kind: Any = type(value)
+    return {name: getattr(value, name) for name in fields_of(kind)[0] or ()}
+
+
 def all_attributes(value: object) -> dict[str, Any]:
     """Return the declared fields of a value, followed by its other attributes."""
-    kind: Any = type(value)
-    declared = {name: getattr(value, name) for name in fields_of(kind)[0] or ()}
-    return declared | undeclared_attributes(value)
+    return declared_fields(value) | undeclared_attributes(value)

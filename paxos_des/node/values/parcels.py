@@ -15,7 +15,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from paxos_des.node.values.classes import fields_of
-from paxos_des.node.values.objects import is_plain_class, undeclared_attributes
+from paxos_des.node.values.objects import is_plain_class, traced_attributes
 
 _TAG_KEYS = ("type", "kind", "msg_type", "message_type", "tag")
 _TAG = re.compile(r"(?=\w)[A-Za-z_ -]{0,40}((?<![ -])\d[A-Za-z_]{0,20})?")
@@ -39,7 +39,7 @@ class Parcel:
     @property
     def has_named_parts(self) -> bool:
         content = self.content
-        if isinstance(content, dict) and not undeclared_attributes(content):
+        if isinstance(content, dict) and not traced_attributes(content):
             return all(type(key) is str for key in content)
         return type(content) is SimpleNamespace
 

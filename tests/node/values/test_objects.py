@@ -190,6 +190,33 @@ def test_a_part_of_the_simulation_is_refused_by_its_attribute(shape, held, words
     assert f".part['to']: expected data, got {words}" in run.first_violation.message
 
 
+@pytest.mark.parametrize(
+    ("shape", "is_cache"),
+    [(Stamped, True), (extending(dict, {}), True), (SHAPES[-1], True),
+     (Bare, False), (Plain, False)],
+)  # fmt: skip
+def test_a_private_cache_counts_only_in_comparisons(shape, is_cache):
+    def cached(value, content):
+        vars(value)["_cache"] = content
+        return value
+
+    def digest(content):
+        def share(node):
+            value = node.storage["item"] = cached(shape([1]), content)
+            node.send(node.name, value)
+            node.send(node.name, ("nested", value))
+
+        return run_one(share).digest
+
+    def read(node):
+        node.storage["item"] = shape([1])
+        cached(node.storage["item"], 1)
+
+    assert (digest(1) == digest(2)) == is_cache
+    assert (run_one(read).first_violation is None) == is_cache
+    assert not same_value(cached(shape(0), 1), cached(shape(0), 2))
+
+
 @pytest.mark.parametrize("shape", [Plain, Bare, ring, loop, extending(dict, {})])
 def test_changing_an_attribute_of_a_stored_value_is_reported(shape):
     def store(node):
