@@ -73,6 +73,8 @@ def test_a_wrong_call_is_the_bug_that_the_last_release_has_saved(tmp_path, monke
         call, value = case
         is_new_data = value in ("1j", "np.int64(1)", "np.arange(2)")
         is_accepted_now = not new["bug"] and (is_new_data or call == "node.send(node.peers, it)")
+        if "InvalidOperation: " in str(old["words"]):  # it named only classes that end in Error
+            old["bug"][0] = "InvalidOperation"
         assert old["gap"] or old["bug"] == new["bug"] or is_accepted_now, case
 
 
