@@ -1,5 +1,6 @@
 """Warnings about what the nodes of a finished run were left waiting for."""
 
+import sys
 from collections.abc import Iterator
 
 import simpy
@@ -42,6 +43,10 @@ def node_warnings(cluster: Cluster) -> dict[str, str]:
                 f"nothing runs the simpy.Environment that {owner} has created: remove it, and "
                 "start its processes in the self.env that the node already has"
             )
+    for kind in cluster.protocol.classes:
+        module = sys.modules.get(kind.__module__)
+        if module is not None and _is_unrun(vars(module).get("env")):
+            found["global environment"] = "nothing runs the module-level `env`: use self.env"
     return found
 
 
@@ -77,7 +82,10 @@ def _has_unrun_environment(node: object) -> bool:
     """Return whether a node, or a model that it holds, has an environment that never started."""
     for value in vars(node).values():
         attributes = vars(value) if type(value).__dictoffset__ else {}
-        env = attributes.get("env", value)
-        if type(env) is simpy.Environment and env.now == env.peek() == 0:
+        if _is_unrun(attributes.get("env", value)):
             return True
     return False
+
+
+def _is_unrun(env: object) -> bool:
+    return type(env) is simpy.Environment and env.now == env.peek() == 0

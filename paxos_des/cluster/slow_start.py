@@ -29,6 +29,7 @@ class Start(NamedTuple):
     """When the nodes of a run began to work. If they never did, it is a lower bound."""
 
     time_us: int
+    decided_us: int  # the first learned value or response; 0 if there is none
     env_users: tuple[type, ...]  # see `timeout_users`
 
 
@@ -49,7 +50,9 @@ def start_of(cluster: Cluster) -> Start | None:
         start_us = min(contact_us, max(decided))
     else:  # a value that a node learns on its own does not test the protocol
         start_us = contact_us
-    return None if start_us is None else Start(start_us, timeout_users(roster))
+    if start_us is None:
+        return None
+    return Start(start_us, min(decided, default=0), timeout_users(roster))
 
 
 def _only_greets(cluster: Cluster) -> bool:
@@ -101,15 +104,17 @@ def why_idle(start: Start | None, scenario: Scenario) -> str | None:
 
 
 def why_faults_are_short(start: Start | None, scenario: Scenario) -> str | None:
-    """Return advice if a run waited at least twice as long to start as the longest fault lasts."""
+    """Return advice if a run was not idle, but still much too slow for a scenario's faults."""
     nemesis = scenario.nemesis
     if start is None or nemesis is None:
         return None
-    longest_us = nemesis.lasts_us[1]
-    if start.time_us < 2 * max(longest_us, USUAL_START_US):
+    if start.time_us >= 2 * max(nemesis.lasts_us[1], USUAL_START_US):
+        missing, time_us = "faults that last as long as the protocol's first timeout", start.time_us
+    elif start.decided_us >= nemesis.until_us:
+        missing, time_us = "faults during or after the first decision", start.decided_us
+    else:
         return None
-    advice = _advice(start.env_users, start.time_us, has_nemesis=True)
-    return f"faults that last as long as the protocol's first timeout: {advice}"
+    return f"{missing}: {_advice(start.env_users, time_us, has_nemesis=True)}"
 
 
 def _advice(env_users: tuple[type, ...], start_us: int, *, has_nemesis: bool) -> str:

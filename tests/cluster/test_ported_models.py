@@ -177,7 +177,9 @@ class Echoes(Slow):
 
 def test_a_busy_protocol_that_decides_late_is_not_idle():
     assert search(Echoes, params={"greets": True}, duplicate=0).verdict == "ok"
-    assert search(Slow, params={"polls": True, "chats": True}).verdict == "ok"
+    report = search(Slow, params={"after": 7, "polls": True, "chats": True})
+    assert report.verdict == "ok"
+    assert "faults during or after the first decision" in str(report.not_tried)
 
 
 @pytest.mark.parametrize("after", [10, 0.1])
@@ -284,6 +286,13 @@ def test_an_environment_that_nothing_runs_gets_a_warning(is_own):
             self.member.learned = self.learned
 
     assert ("nothing runs the simpy.Environment" in run_of(Wrapper)[1]) == is_own
+
+
+def test_a_global_environment_that_nothing_runs_gets_a_warning(monkeypatch):
+    monkeypatch.setitem(globals(), "env", leftover := simpy.Environment())
+    assert "nothing runs" not in run_of(Inherits)[1]
+    Model(leftover)
+    assert "nothing runs the module-level `env`" in run_of(Inherits)[1]
 
 
 @pytest.mark.parametrize("start", ["env.process", "start_process"])

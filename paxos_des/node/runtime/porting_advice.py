@@ -26,8 +26,8 @@ def advice_for(error: BaseException, kind: type[object], *, is_new: bool) -> str
         return "a node cannot end the run, so remove StopSimulation and set stop_when or horizon"
     if is_new and not accepts(kind.__init__, 1):
         return (
-            f"the simulator creates {kind.__name__} without arguments, so use self.env, "
-            "self.name, self.nodes and params instead, or construct your model in on_start"
+            f"the simulator creates {kind.__name__} without arguments, so define __init__(self), "
+            "and use self.env, self.name, self.nodes and params to set up your model"
         )
     for frame, _ in walk_tb(error.__traceback__):
         if frame.f_code is Process.__init__.__code__ and frame.f_locals.get("generator") is None:
