@@ -12,7 +12,8 @@ from experiments.bench.commands import COMMANDS
 from experiments.bench.measure import Recording, Sample, Spread, Work, beside_bare
 from experiments.bench.ring import ring_on_musil, ring_on_paxos_des
 
-MEMORY_MIB_MAX = 230
+MEMORY_MIB_MAX = 256
+"""About a tenth above the peak in docs/performance.md, which varies with Python and NumPy."""
 
 RECORDINGS: dict[Recording, str] = {
     "digest": "checks and digest",

@@ -1,14 +1,16 @@
 """How fast paxos_des is, beside bare SimPy on the same machine.
 
-make bench, or python -m experiments.bench.run [--quick] [--check] [--out FILE]
+make bench, or python -m experiments.bench.run [--quick] [--repeats N] [--check] [--out FILE]
 """
 
 import argparse
 import json
 import sys
+from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
 
+from experiments.arguments import positive
 from experiments.bench import work
 from experiments.bench.commands import cpu_s_of_command
 from experiments.bench.rows import FULL, QUICK, Sizes, rows_of
@@ -41,6 +43,7 @@ def main(arguments: list[str] | None = None) -> int:
     """Read the arguments, measure, print."""
     parser = argparse.ArgumentParser(prog="bench", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--quick", action="store_true", help="small and rough, in seconds")
+    parser.add_argument("--repeats", type=positive, metavar="N", help="measurements of each row")
     parser.add_argument("--check", action="store_true", help="exit 1 if the memory limit is missed")
     parser.add_argument("--out", type=Path, metavar="FILE", help="write all samples, as JSON")
     parsed = parser.parse_args(arguments)
@@ -48,8 +51,9 @@ def main(arguments: list[str] | None = None) -> int:
         parser.error(f"--out: found no folder {parsed.out.parent}; allowed is a file in one")
     if find_spec("musil") is None:
         _progress("bench: musil is left out: it is not installed, and needs Python 3.12")
+    sizes = QUICK if parsed.quick else FULL
     try:
-        result = measure_all(QUICK if parsed.quick else FULL)
+        result = measure_all(replace(sizes, repeats=parsed.repeats or sizes.repeats))
     except KeyboardInterrupt:
         sys.stderr.write("bench: interrupted; nothing was written\n")
         return INTERRUPTED

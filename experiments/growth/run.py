@@ -1,6 +1,11 @@
 """How time and memory grow over a long run, in which leaders take snapshots and forget.
 
 python -m experiments.growth.run 1000 10000 100000 1000000
+
+A stable leader has 100 commands in flight. There are five acceptors, two leaders with a key-value
+store, random delays, and a snapshot every 1,000 slots. All checks and the digest are enabled. Each
+run uses a fresh process, and peak memory is Linux's `VmHWM`. "Slots kept" is the number remaining
+in a leader's history at the end; the rest are summarised by a length and a hash.
 """
 
 import sys

@@ -1,4 +1,18 @@
-"""Measure the shrinker on a corpus of failures: see README.md."""
+"""Measure the shrinker on a corpus of failures: see README.md.
+
+Tune with `--first-seed` 0, 1,000,000 … 5,000,000, and evaluate on a different seed. Any change
+sends the shrinker down a different path, often halving or doubling its work, so a single case says
+little.
+
+Compare two versions only on the same failures, because their searches find different ones. Run the
+older version first, and give both the same `--corpus`.
+
+A pass is kept only if removing it (`--without`, or `--each` for several in turn) worsens the corpus
+or a case in `tests/search`. Those tests cover what the corpus lacks: more stalls, a very busy run
+for `events` (`busy_failure` in `test_timed_script.py`), long scripts for `script`
+(`test_long_scripts.py`), and cases that need `short runs` and `other seeds` (`test_shrinking.py`).
+The `numbers` pass simplifies the scenario without changing the size.
+"""
 # ruff: noqa: T201 - a script prints
 
 import argparse

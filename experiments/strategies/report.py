@@ -14,15 +14,18 @@ Groups = dict[tuple[str, str], list[Result]]
 """The searches for each mutant and strategy."""
 
 
-def tables(results: Iterable[Result]) -> Iterator[str]:
-    """Yield the lines of all tables, as Markdown."""
+def tables(results: Iterable[Result], *, each_mutant: bool = True) -> Iterator[str]:
+    """Yield the lines of the tables as Markdown, optionally with the times for each mutant."""
     groups: Groups = {}
     for result in results:
         groups.setdefault((result.mutant, result.strategy), []).append(result)
     mutants = [name for name in MUTANTS if any(name == mutant for mutant, _ in groups)]
-    yield "CPU time to the first failure in ms (of several searches, the median):"
-    yield ""
-    yield from _strategy_table(groups, mutants)
+    if each_mutant:
+        yield "CPU time to the first failure in ms (of several searches, the median):"
+        yield ""
+        yield from _strategy_table(groups, mutants)
+        yield ""
+    yield from _totals_table(groups)
     yield from ["", "Checks that the failing runs violate:", ""]
     yield from _check_table(groups, mutants)
 
@@ -40,6 +43,18 @@ def _strategy_table(groups: Groups, mutants: Sequence[str]) -> Iterator[str]:
         for strategy in strategies
     ]
     yield f"| found, of {len(mutants)} | {' | '.join(map(str, found))} |"
+
+
+def _totals_table(groups: Groups) -> Iterator[str]:
+    searches: dict[str, list[Result]] = {strategy: [] for strategy in STRATEGIES}
+    for (_, strategy), results in groups.items():
+        searches.setdefault(strategy, []).extend(results)
+    yield "| strategy | searches | successful | median CPU time in ms |"
+    yield "|---|--:|--:|--:|"
+    for strategy, results in searches.items():
+        if results:
+            successful = sum(result.found for result in results)
+            yield f"| {strategy} | {len(results)} | {successful} | {median_ms(results)} |"
 
 
 def median_ms(results: Sequence[Result]) -> str:

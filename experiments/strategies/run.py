@@ -118,9 +118,9 @@ def main(given: Sequence[str] | None = None) -> int:
             sys.stderr.write(f"searched {done} of {len(futures)} pairs of mutant and strategy\n")
             if asked.out:
                 write(asked.out / "searches.csv", results)
-    lines = [f"{line}\n" for line in tables(results)]
-    sys.stdout.writelines(lines)
+    sys.stdout.writelines(f"{line}\n" for line in tables(results))
     if asked.out:
+        lines = [f"{line}\n" for line in tables(results, each_mutant=False)]
         (asked.out / "results.md").write_text("".join(["# Results\n\n", *lines]), encoding="utf-8")
     return 0
 

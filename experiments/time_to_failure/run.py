@@ -99,10 +99,10 @@ def table(group: str, bugs: list[str], first_seeds: range, limit_s: int) -> Iter
         small += [took for took, size in found if size is not None and size <= OVERRIDES_MAX]
         cells = ("not found" if size is None else f"{took:.1f} s, {size}" for took, size in found)
         yield f"| {bug} | {' | '.join(cells)} |"
-    in_time, quick = (sum(took <= limit for took in small) for limit in (LIMIT_S, QUICK_S))
+    quick = sum(took <= QUICK_S for took in small)
     yield (
-        f"\nOf {len(bugs) * len(first_seeds)} searches, {in_time} end with at most {OVERRIDES_MAX} "
-        f"overrides within {LIMIT_S} s, and {quick} within {QUICK_S} s."
+        f"\nOf {len(bugs) * len(first_seeds)} searches, {len(small)} ended with at most "
+        f"{OVERRIDES_MAX} overrides, {quick} of them within {QUICK_S} s."
     )
 
 

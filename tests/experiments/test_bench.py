@@ -63,12 +63,12 @@ def test_too_much_memory_fails_the_check_only_when_asked(
 ) -> None:
     sample = Sample(done=100, cpu_s=0.5, bare_per_s=1_000)  # 0.2 to bare, at 5 timeouts each
     rows = {Row(name="row", unit="", reading="speed", sample=lambda: sample): [sample]}
-    large = StableSample(values=10, of_messages=sample, imported_mib=30, peak_mib=231)
+    large = StableSample(values=10, of_messages=sample, imported_mib=30, peak_mib=257)
     result = Result(rows, {10: [large]}, {})
     monkeypatch.setattr(run, "measure_all", lambda _: result)
 
     assert missed(result) == [
-        "stable leader, 10 values: found a peak of 231 MiB; allowed is at most 230 MiB",
+        "stable leader, 10 values: found a peak of 257 MiB; allowed is at most 256 MiB",
     ]
     assert run.main(["--quick"]) == 0
     assert run.main(["--quick", "--check"]) == 1

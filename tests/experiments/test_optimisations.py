@@ -18,7 +18,7 @@ from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import LAWS, SAFETY
 
 PAGE = (HERE / "README.md").read_text(encoding="utf-8")
-COLUMNS = ("link", "fuzz", "safety", "fired in", "twin: classic", "twin: safety")
+COLUMNS = ("link", "fuzz", "safety", "twin: safety")
 SEEDS = sized(ci=24, full=300)
 FOUND_LATE = {"Ending phase 1 early": 512, "Votes without the value": 768, "A read index": 128}
 """The first seed of the round in which the search finds a twin. CI starts there."""

@@ -79,6 +79,13 @@ def test_the_table_of_checks_names_bugs_that_one_check_alone_sees() -> None:
     assert "| agreement | 1 | 0 | - |" in lines
 
 
+def test_the_totals_count_the_searches_of_all_mutants() -> None:
+    found = replace(FOUND, cpu_s=0.25)
+    results = [found, replace(found, mutant="retry-applied-twice"), GIVEN_UP]
+
+    assert list(tables(results, each_mutant=False))[2] == f"| {FOUND.strategy} | 3 | 2 | 250 |"
+
+
 def test_a_name_that_looks_like_a_formula_is_saved_as_text(tmp_path):
     results = [
         replace(
