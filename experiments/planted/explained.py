@@ -36,6 +36,7 @@ def correct_method(mistake: Mistake, names: dict[str, Any]) -> Callable[..., obj
     module = ast.parse(file.read_text(encoding="utf-8"))
     (kind,) = (node for node in module.body if getattr(node, "name", "") == class_name)
     (method,) = (node for node in kind.body if getattr(node, "name", "") == mistake.method)  # type: ignore[attr-defined] # it is a class
+    method.decorator_list = []  # for a property, return its getter
     made: dict[str, Callable[..., object]] = {}
     exec(compile(ast.Module([method], []), file, "exec"), names, made)  # noqa: S102 - our own file
     return made[mistake.method]
@@ -61,9 +62,11 @@ def guilty_steps(mistake: Mistake, failure: Failure) -> set[Moment]:
         return method(node, *arguments, **keywords)
 
     (kind,) = failure.scenario.definition.classes
-    faulty = vars(kind)[mistake.method]
+    member = vars(kind)[mistake.method]
+    is_property = isinstance(member, property)
+    faulty = member.fget if is_property else member
     correct = correct_method(mistake, faulty.__globals__)
-    setattr(kind, mistake.method, either)
+    setattr(kind, mistake.method, property(either) if is_property else either)
     try:
         passes(lambda _: False)
         moments = list(calls) if len(calls) <= CALLS_MAX else []
@@ -72,7 +75,7 @@ def guilty_steps(mistake: Mistake, failure: Failure) -> set[Moment]:
         with suppress(StopIteration):
             guilty.append(next(number for number in reversed(numbers) if passes(number.__le__)))
     finally:
-        setattr(kind, mistake.method, faulty)
+        setattr(kind, mistake.method, member)
     return {moments[number] for number in guilty}
 
 
