@@ -144,7 +144,7 @@ class Shrinker:
         ]
         self._polishes = [
             end,
-            overrides.only(lambda it: it.size > 4 * READABLE),
+            overrides,  # before rounding, which can make needless ones necessary
             nemesis,
             simpler,
             Pass("simpler faults", partial(simplify_faults, misses)).only(
