@@ -154,10 +154,10 @@ class NeverUnlearned(Check):
 
 
 class SomethingChosen(Check):
-    """A request completes or a node learns a command; otherwise the verdict is `unknown`. A
-    `Program` must complete a request.
+    """The run completes a request or learns a command. Otherwise, the verdict is `unknown`.
 
     A run without progress breaks no safety rule, but it does not show that the protocol works.
+    For a `Program`, learning a command is not enough: it must complete a request.
     """
 
     name: ClassVar[str] = "something-chosen"

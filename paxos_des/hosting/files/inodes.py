@@ -10,7 +10,10 @@ Choose = Callable[[str, str, int, float], int]
 """See `NodeLife.choose`."""
 
 SECTOR_BYTES, PAGE_BYTES = 512, 4096
-"""A disk replaces a sector at one stroke. Linux writes the pages of a file in any order."""
+"""A disk replaces a sector at one stroke. Linux writes the pages of a file in any order.
+
+An overwrite can therefore be torn only at a sector boundary. An append can be torn at any byte.
+"""
 HOME = "/node"
 FILE_MODE, FOLDER_MODE = 0o644, 0o755
 

@@ -1,6 +1,7 @@
 """The changes of folders that a loss of power can undo.
 
 Each is kept or lost as a whole, and independently of the others, unless it needs one of them.
+Directory entries that predate the node's last restart always survive.
 """
 
 from collections.abc import Sequence

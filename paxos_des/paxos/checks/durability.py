@@ -37,7 +37,8 @@ class _Prefix(NamedTuple):
 
 
 class Durability(Check):
-    """Promises, votes, snapshots and answers survive crashes, unless they were truncated.
+    """Crashes lose no promises, votes, snapshots or acknowledged commands. Log truncation is
+    allowed.
 
     PMS 2.5: an acceptor uses stable storage "to maintain the information that the acceptor must
     remember". In detail:

@@ -81,8 +81,8 @@ class OneValuePerBallot(_Law):
 
 
 class TruePromises(_Law):
-    """An acceptor never votes, before or after a promise, in a ballot between the highest vote that
-    the promise reports and the promised ballot.
+    """Promises are truthful: an acceptor that promises ballot 8 and reports ballot 5 as its highest
+    vote has not voted in 6 or 7, and never will.
 
     This is what the invariant of `Paxos` says of a message of phase 1b. Two cases can do no harm,
     and are not judged. A promise that leaves after its ballot has a value comes too late to change

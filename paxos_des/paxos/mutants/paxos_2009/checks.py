@@ -19,7 +19,7 @@ LEARNED_WITHIN_US = 120_000_000
 
 
 class PumpsRun(Check):
-    """No message ends the thread of a message pump."""
+    """The thread that receives a node's messages never dies."""
 
     name: ClassVar[str] = "pumps-run"
 
@@ -58,10 +58,10 @@ class OneSlotEach(Check):
 
 
 class LearnedInTime(Check):
-    """Some leader learns each request within two minutes. Only two mutants have this check.
+    """Some leader learns each request within two minutes.
 
-    That is time for eight housekeepings. The program does not resend messages, so this check makes
-    no sense if messages are lost.
+    Only two mutants have this check. Two minutes is time for eight housekeepings. The program does
+    not resend messages, so this check makes no sense if messages are lost.
     """
 
     name: ClassVar[str] = "learned-in-time"
