@@ -6,6 +6,7 @@ from itertools import count
 
 from failures import removable
 
+from paxos_des import Node, Scenario
 from paxos_des.cluster.run import simulate
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import schedule_path
@@ -13,6 +14,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure
 from paxos_des.search.shrinking.ddmin import remove_faults
 from paxos_des.search.shrinking.oracle import Oracle
+from paxos_des.search.shrinking.pass_order import Shrinker
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice, ChoiceKey
 
@@ -74,3 +76,33 @@ def test_failures_among_many_crashes_are_shrunk_to_one_minimal_ones() -> None:
 
         assert shrunk.is_minimal, name
         assert removable(shrunk.failure) == (), name
+
+
+class Overtaken(Node):
+    """Fails if the second message overtakes the first by 9 ms."""
+
+    def run(self):
+        if self.name == "node-0":
+            self.send("node-1", "first")
+            self.send("node-1", "second")
+            return
+        arrivals = {}
+        for _ in range(2):
+            _, message = yield self.receive()
+            arrivals[message] = self.env.now
+        assert arrivals["first"] < arrivals["second"] + 0.009
+
+
+def test_rounding_does_not_make_a_needless_override_necessary():
+    """A delay of 15.3 ms is enough alone. Once it is 10 ms, the other message has to be fast."""
+    scenario = Scenario(protocol=Overtaken, nodes=2, requests=0, delay="uniform 0ms 10ms")
+    slow, fast = (
+        Choice(ChoiceKey("delay", ("node-0", "node-1"), f'{{"type":"{name}"}}', 1), delay_us)
+        for name, delay_us in (("first", 15_300), ("second", 300))
+    )
+    oracle = Oracle(Failure.of(scenario, (slow, fast), "no-exceptions"))
+    assert oracle.best.size == 2
+
+    Shrinker(oracle)._polish()
+
+    assert [override.key for override in oracle.best.schedule] == [slow.key]
