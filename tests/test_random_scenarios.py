@@ -80,6 +80,7 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "progress_rules",
         "timer_rules",
         "value_rules",
+        "override_rules",
         "clients_ask",
         "client_routing",
         "recovery_bound",

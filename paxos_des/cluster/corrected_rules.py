@@ -105,6 +105,7 @@ CORRECTIONS = (
     Correction("progress_rules", "v1", _may_stall, is_sound=False, is_safe=True),
     Correction("timer_rules", "v1", _has_own_nodes, is_sound=False, is_tried=False),
     Correction("value_rules", "v1", _has_own_nodes, is_sound=False, is_tried=False),
+    Correction("override_rules", "v1", _has_own_roles, is_sound=False, is_tried=False),
 )
 """The oldest comes first."""
 RULES_OF_CHECKS = ("role_rules", "record_rules")

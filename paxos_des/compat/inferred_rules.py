@@ -13,7 +13,7 @@ Wrongly inferring an old rule could make correct code fail (`crash_rules` is har
 - A failure file gets such a rule only if that reproduces its digest, or if the violation has merely
   moved to a different source line.
 - A pinned example gets one only when needed to apply all its overrides, and never gets the old
-  `default_random`, `timer_rules` or `value_rules`.
+  `default_random`, `timer_rules`, `value_rules` or `override_rules`.
 """
 
 from collections.abc import Iterator
@@ -37,6 +37,13 @@ from paxos_des.search.failures.failure import Failure, is_same_bug, is_saved_run
 from paxos_des.sim.trace import Recording
 from paxos_des.support.text import warn_about_input
 
+_TRIED_TOGETHER = (
+    ("timer_rules", "value_rules"),
+    ("progress_rules",),
+    RULES_OF_CHECKS,
+    ("override_rules",),
+)
+
 
 def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     """Return the scenario of a file with each set of rules that may have made it, the latest first.
@@ -48,7 +55,7 @@ def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     older = () if has_made_with else older_rules(run._replace(scenario=scenario))
     scenarios = [scenario, *older, *_with_other_groups_asked(scenario)]
     # Most runs are the same by today's rules, which a fix has to meet.
-    for keys in (("timer_rules", "value_rules"), ("progress_rules",), RULES_OF_CHECKS):
+    for keys in _TRIED_TOGETHER:
         if today := {key: getattr(Scenario, key) for key in keys if key in old}:
             scenarios = [*(one.replace(**today) for one in scenarios), *scenarios]
     return scenarios

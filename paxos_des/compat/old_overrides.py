@@ -4,6 +4,8 @@ The roles gained `propose_noops` and the helpers in `old_private_names` after us
 subclasses. A method with such a name is an override if it accepts the built-in arguments, unless
 the variant calls it itself and it does not call the built-in method. In that case it may be an
 older helper, so the roles leave it alone, and the user gets a warning.
+
+With `override_rules = "v1"`, only a `propose_noops` with the parameter `below` is an override.
 """
 
 # ruff: noqa: ANN401 - a part is a leader, a proposer or a lease of any class
@@ -20,6 +22,22 @@ from paxos_des.support.deferred_code import accepts, signature_of
 from paxos_des.support.reachable_code import ReachableCode, code_of, names_used_by
 
 NOOPS = "propose_noops"
+_HAS_OLD_RULES = "_Leader__ignores_overrides"
+
+
+def ignore_overrides(node: object) -> None:
+    """Apply `override_rules = "v1"` to a leader and its parts."""
+    if isinstance(node, Leader):
+        for part in (node, node.proposer):  # a wrapper around a proposer may have no `leader`
+            getattr(part, "__dict__", {})[_HAS_OLD_RULES] = True
+
+
+def _has_old_rules(part: object) -> bool:
+    return _HAS_OLD_RULES in getattr(_leader_of(part) or part, "__dict__", ())
+
+
+def _leader_of(part: object) -> object:
+    return part if isinstance(part, Leader) else getattr(part, "leader", None)
 
 
 def is_override(part: Any, name: str, arguments: int) -> bool:
@@ -27,6 +45,8 @@ def is_override(part: Any, name: str, arguments: int) -> bool:
     member = getattr_static(part, name, None)
     if name == NOOPS and _takes_below(getattr(part, name, None)):
         return True
+    if _has_old_rules(part):
+        return False
     is_of_class = member is getattr_static(type(part), name, None)
     if not (is_of_class and isfunction(member) and accepts(getattr(part, name), arguments)):
         return False
@@ -54,6 +74,8 @@ def propose_noops_of(proposer: Proposer) -> Callable[[int], object] | None:
     """Return the method to call. A proposer without a built-in base class may have none."""
     if is_override(proposer, NOOPS, 1):
         return proposer.propose_noops
+    if _has_old_rules(proposer):
+        return built_in(proposer, NOOPS)
     inner = getattr(getattr(proposer, NOOPS, None), "__self__", proposer)  # behind a wrapper
     return built_in(proposer, NOOPS) or (None if inner is proposer else propose_noops_of(inner))
 
@@ -64,7 +86,7 @@ def _takes_below(method: object) -> bool:
 
 
 def _is_called_by_variant(part: Any, name: str) -> bool:
-    leader = part if isinstance(part, Leader) else getattr(part, "leader", None)
+    leader = _leader_of(part)
     for function in (*code_of(type(part)).functions, *code_of(type(leader)).functions):
         if function.__name__ != name and name in names_used_by(function.__code__):
             return True

@@ -4,12 +4,9 @@ Failures that were saved with these rules need them for their digests. Each corr
 method of its own. That method is replaced in the object, whose class may be a user's subclass.
 """
 
-from collections.abc import Callable
 from types import MethodType
-from typing import Any
 
 from paxos_des.compat.old_private_names import mangled
-from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import Client
 from paxos_des.paxos.basic_proposer import BasicProposer
@@ -20,28 +17,7 @@ from paxos_des.paxos.proposer import Phase1
 from paxos_des.paxos.stable_proposer import StableProposer
 
 
-def create_with_old_rules(
-    create: Callable[[NodeId], Node | type[Node]], name: NodeId
-) -> Node | type[Node]:
-    node = create(name)
-    if isinstance(node, Node):
-        _use_old_rules(node)
-    elif issubclass(node, Leader):
-        return _subclass_with_old_rules(node)
-    return node
-
-
-def _subclass_with_old_rules(kind: Any) -> type[Node]:  # noqa: ANN401 - its `__init__` is called
-    """Return the class for a leader that configures itself, and has no parts before it starts."""
-
-    def initialize(node: Node) -> None:
-        kind.__init__(node)
-        _use_old_rules(node)
-
-    return type(kind.__name__, (kind,), {"__init__": initialize, "__module__": kind.__module__})
-
-
-def _use_old_rules(node: Node) -> None:
+def use_old_progress(node: Node) -> None:
     if isinstance(node, Client):
         vars(node).update(_keeps_primary=_nothing, _knows_better=_nothing)
     elif isinstance(node, Leader):

@@ -9,6 +9,7 @@ from typing import Any, TypeVar, cast
 
 from paxos_des.cluster.builder import Builder, ClusterParts
 from paxos_des.cluster.faults.fault_injector import FaultInjector
+from paxos_des.compat.node_patches import create_patched
 from paxos_des.compat.old_choices import NETWORKS, UnreliableDisk
 from paxos_des.compat.old_inboxes import opens_inbox
 from paxos_des.compat.old_timers import RefusedLongTimers, RoundedTime
@@ -119,7 +120,9 @@ class OldBuilder(Builder):
         else:
             create = partial(protocol.make_server, scenario)
         if scenario.progress_rules == "v1":
-            create = partial(compat("old_progress").create_with_old_rules, create)
+            create = partial(create_patched, compat("old_progress").use_old_progress, create)
+        if scenario.override_rules == "v1":
+            create = partial(create_patched, compat("old_overrides").ignore_overrides, create)
         return create(name)
 
     def unused_classes(self, scenario: Scenario) -> tuple[str, ...]:

@@ -13,7 +13,7 @@ from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.cluster.trace_reader import check_lines
 from paxos_des.cluster.untested import unused_classes
 from paxos_des.node.runtime.events import SnapshotEvent
-from paxos_des.paxos import Accept, Accepted, Acceptor, Promise
+from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Promise
 from paxos_des.paxos.messages import Forget
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import NOOP, Ballot
@@ -176,12 +176,23 @@ def a_custom_message_frees_no_vote(keys):
     )
 
 
+class Overrides(Leader):
+    def _complete_reconfiguration(self):
+        self.reached("override")
+
+
+def an_override_is_ignored(keys):
+    resends = {"retransmit_timeout": "20ms", "stop_when": "horizon"}
+    return not run_of(PAXOS | resends | keys, protocol=Overrides).reached.get("override")
+
+
 SYMPTOMS = [
     ("default_random", nodes_draw_the_same_numbers),
     ("inbox_rules", an_early_message_is_an_error),
     ("crash_rules", a_crash_outlasts_its_duration),
     ("timer_rules", the_time_is_rounded),
     ("value_rules", an_attribute_is_ignored),
+    ("override_rules", an_override_is_ignored),
     ("role_rules", storage_is_empty_in_init),
     ("mutant_rules", a_mutant_has_a_second_bug),
     ("mutant_rules", a_mutant_is_used_with_unsuitable_quorums),
@@ -198,6 +209,8 @@ def test_an_old_rule_depends_only_on_its_own_key(key, has_symptom):
     others = {name: value for name, value in OLD.items() if name != key}
     if key == "record_rules":
         del others["role_rules"]  # it replaces the checks that `record_rules` changes
+    if key == "override_rules":
+        del others["progress_rules"]  # it removes the overridden step
 
     for keys in ({}, others):
         assert not has_symptom(keys)

@@ -101,6 +101,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "progress_rules",
         "timer_rules",
         "value_rules",
+        "override_rules",
         "clients_ask",
         "client_routing",
         "recovery_bound",
