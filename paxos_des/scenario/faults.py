@@ -68,14 +68,13 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     kind: FaultKind  # `heal-link` is written `heal`, with two names; `heal-all` is `heal = "all"`
     nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
-    """How long the fault lasts: by default, until another fault ends it, or 1 ms for `wipe` and
-    `power-loss`. When `corrupt`, `misdirected-write` or `fsync-fails` ends, the node restarts and
-    reads its disk again.
+    """How long the fault lasts. If omitted, `wipe` and `power-loss` last 1 ms, and other faults
+    last until you end them, for example with `heal`.
     """
     when: When = "now"
-    """When to crash. `before-durable` and `after-durable` wait for the node's next disk write, and
-    that wait counts towards `duration`. `after-send` catches a node that replies before its write
-    is durable, by crashing it for 1 ms just after it sends. This needs a nonzero `fsync`.
+    """When to crash. `before-durable` and `after-durable` crash the node at its next disk write;
+    `duration` includes the wait for that write. `after-send` crashes it for 1 ms just after it
+    sends, to catch a reply sent before a write is durable (set `fsync` above 0).
     """
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""

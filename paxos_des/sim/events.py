@@ -49,8 +49,8 @@ class SendEvent(_Sized, frozen=True, gc=False, omit_defaults=True, tag="send"):
 
 
 class DuplicateEvent(SendEvent, frozen=True, gc=False, omit_defaults=True, tag="duplicate"):
-    """The network duplicated the message that was sent in event `message_id`. Later events name the
-    copy by the index of this one.
+    """The network duplicated the message that was sent in event `message_id`. Later events refer to
+    the copy by this event's `index`.
     """
 
     message_id: int
@@ -94,8 +94,8 @@ class DurableEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="d
 
 
 class RecoverEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="recover"):
-    """What a restarted voting node found on its disk or, in `refused`, why a node cannot
-    recover.
+    """A restarted acceptor found these promises and votes on its disk. If a node cannot recover,
+    `refused` says why.
     """
 
     promised: tuple[Any, ...] = ()
@@ -153,9 +153,9 @@ the time up to which the fault may last."""
 
 
 class NemesisEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="nemesis"):
-    """The start or end of any other fault, or of the nemesis. The fault affects `node`, or its link
-    to `peer`. `detail` is the magnitude, with clock rates and loss probabilities in millionths.
-    `node` is `nemesis` if no node is involved.
+    """A fault with no event type of its own began or ended on `node`, or on its link to `peer`.
+    `detail` is its size, in millionths for clock rates and probabilities. For cluster-wide events,
+    such as the start of the nemesis, `node` is `nemesis`.
     """
 
     peer: NodeId | None

@@ -74,8 +74,7 @@ RULES: dict[FaultKind, Rule] = {
         lasts=True, stops="paused"),
     "resume": Rule("resume", "node", "The node continues after a pause.", ends=("pause",)),
     "slow": Rule(
-        "slow", "node", "The node needs more time for each message. Without a `receive_cost` or "
-        "ordered links, later messages can overtake the waiting ones when it ends.",
+        "slow", "node", "The node needs more time for each message.",
         ("amount",), _END,
         says="slow {aim} down by {amount} per message", lasts=True),
     "crash-loop": Rule(
@@ -101,8 +100,8 @@ RULES: dict[FaultKind, Rule] = {
         "filter", "link", "Messages of some types are lost on the link.", ("types",), _LINK,
         says="lose every {types} {aim}", lasts=True),
     "lose": Rule(
-        "lose", "link", "Each message on the link is lost with a probability, in addition to "
-        '`drop`. `lose = 0.2` is short for `lose = ["*", "*"], share = 0.2`: all links.',
+        "lose", "link", "Each message on the link is lost with probability `share`, on top of the "
+        "scenario's `drop` rate. To affect all links, write just `lose = 0.2`.",
         ("share",), _LINK, says="lose {share} of the messages {aim}", lasts=True),
     "bandwidth": Rule(
         "bandwidth", "link", "The link carries one message at a time.", ("amount",), _LINK,
@@ -152,7 +151,7 @@ RULES: dict[FaultKind, Rule] = {
         "heal", "all", "Ends all faults and restarts all stopped nodes.", says="heal everything"),
     "request": Rule(
         "request", "node",
-        "The client sends an extra request. If either option is set, the run waits for it.",
+        "The client sends an extra request. If you set either option, the run waits for the reply.",
         (), ("asks", "operation"), says="let {aim} send one more request", hits="clients"),
     "leave": Rule(
         "leave", "node",

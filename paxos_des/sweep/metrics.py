@@ -26,35 +26,36 @@ COLUMNS = {
     "measured_requests": "number of requests in the measurement window",
     "availability": "fraction of measured requests that met the deadline; see [clients that are "
     "down](sweeps.md#clients-that-are-down)",
-    "unobserved": "fraction of the load with no known outcome because no client was up; true "
-    "availability may be higher by this much",
+    "unobserved": "how much higher `availability` could be, given that no client was up for part "
+    "of the run",
     "clients_down_us": "time in the `throughput` window during which an unfinished client was "
     "crashed or paused",
     "no_client_us": "measured time with no client up",
     "stopped_clients": "names of the clients that were down during the measurement",
     "late_by_timeout": "availability gained by repeating the run with faster client retries "
     "(`request_timeout` = deadline / 20)",
-    "unanswered": "number of measured requests with no response; they come last in each array",
+    "unanswered": "number of measured requests with no response; they come last in the latency "
+    "arrays",
     "deadline_us": "the response time above which a request is late",
     "latency_us": "time from each request's arrival to its response; a lower bound if there was "
     "none",
     "client_wait_us": "time from each request's arrival until it was first sent, excluding the "
     "client's disk write",
-    "throughput": "responses per second, from the warm-up until the run ends or all requests "
-    "complete; bursty responses are measured from burst to burst",
+    "throughput": "responses per second, from the end of the warm-up until the run ends or all "
+    "requests complete",
     "start_up_bias": "estimated relative error in open-loop `throughput` if the cluster was "
     "still starting when the warm-up ended",
-    "burst_bias": "relative error in open-loop `throughput` that one burst of responses "
-    "could explain",
+    "burst_bias": "estimated relative error in open-loop `throughput` because a short run contains "
+    "few bursts of responses",
     "queue_grows": "whether latency grows steadily because the open-loop load exceeds capacity",
     "no_answer_us": "longest stall after the warm-up, during which clients waited and none got a "
     "response; idle time is excluded",
-    "no_answer_is_open": "whether `no_answer_us` is only a lower bound. This happens if the run "
-    "ends during a stall or outage, or if no client was up to observe one",
-    "ends_in_outage": "whether clients wait at the end without a quorum or a primary, or for much "
-    "longer than usual",
-    "timeout_wait_us": "reduction in `no_answer_us` with the `late_by_timeout` timeout; 0 if no "
-    "request is late",
+    "no_answer_is_open": "whether `no_answer_us` is only a lower bound, because the run ended "
+    "during a stall or outage, or all clients were down",
+    "ends_in_outage": "whether the run ends with clients stuck: there is no quorum or no primary, "
+    "or they have waited unusually long",
+    "timeout_wait_us": "reduction in `no_answer_us` with [faster client "
+    "retries](sweeps.md#late-by-timeout); 0 if no request is late",
     "utilisation": "utilisation of the busiest CPU in the `throughput` window; "
     "`utilisation_leader` and similar columns cover each role with message costs",
     "leader_changes": "number of times that a node took the lead after the warm-up, except at "
@@ -64,18 +65,17 @@ COLUMNS = {
     "stopped only standby leaders",
     "leaderless_us": "array with the length of each period without a running primary after the "
     "warm-up; a primary that is cut off counts as running",
-    "quorum_up": "fraction of time after the warm-up with enough nodes up to form a quorum. For "
-    "a custom protocol, that means a majority, or its `nodes_needed`. If fewer nodes manage to "
-    "complete a write, they count as a quorum too",
+    "quorum_up": "fraction of time after the warm-up with [enough nodes "
+    "up](../../paxos_des/sweep/quorum_time.py) for a quorum. A custom protocol needs a majority, "
+    "unless it declares `nodes_needed`",
     "messages": "number of messages between servers in the whole run; for Paxos, only Prepare, "
     "Promise, Accept, Accepted and Nack",
     **hooks_of(protocol_named(DEFAULT_PROTOCOL), "summary").sweep_columns,
     "simulated_us": "simulated time of the whole run",
     "measured_from_us": "end of the warm-up",
     "measured_until_us": "latest arrival time for a measured request",
-    "late_fault_us": "time of the first fault that came too late to affect availability: every "
-    "measured request had already completed or missed its deadline. Ongoing random or repeating "
-    "faults do not count",
+    "late_fault_us": "time of the first fault that came too late to affect any measured request, "
+    "ignoring ongoing random or repeating faults",
     MISSED_MARKS: "the marks in `must_reach` that the run did not reach, as a JSON list",
     REVIVED: "number of failed nodes that a `heal`, the nemesis or `extend` brought back early",
     DECIDED: "for a custom protocol without clients: 1 if a node called `learned` at any time in "

@@ -167,7 +167,8 @@ def traced_attributes(value: object) -> dict[str, Any]:
     """Return the undeclared attributes that count in a message or a stored value.
 
     If a value has declared fields or built-in content, its private attributes are usually caches,
-    which change on reading or differ between processes. They are omitted.
+    which change on reading or differ between processes. They are omitted, so they may also change
+    in storage. Learned values and results do include them.
     """
     attributes = undeclared_attributes(value)
     if attributes and LAYOUTS[type(value)].has_content:

@@ -37,7 +37,7 @@ def isolate(leaders: Names, acceptors: Names, _: NodeId, draw: int) -> set[Link]
 
 
 def bridge(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> set[Link]:
-    """Divide the nodes into two groups, except for one acceptor that reaches both.
+    """Join the two groups through one acceptor.
 
         P  a  a --- a --- L  a  a
 

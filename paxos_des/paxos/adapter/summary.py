@@ -8,14 +8,13 @@ from paxos_des.paxos.settings import settings_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 
 PARTS = {
-    "client_retry_us": "until the client contacted the leader that proposed its command, or "
-    "retried after a lost reply",
-    "election_us": "no primary was running",
+    "client_retry_us": "waiting for the client to try the right leader, or to retry after a lost "
+    "reply",
+    "election_us": "waiting while no primary was running",
     "phase_1_us": "phase 1, including rejected ballots",
-    "queueing_us": "the request waited in the client or for earlier slots, or the leader did "
-    "something else",
-    "resend_us": "until the leader's last necessary retransmission of an Accept",
-    "phase_2_us": "from that Accept until the leader had a quorum of votes",
+    "queueing_us": "waiting in the client, for earlier slots or for a busy leader",
+    "resend_us": "waiting for the leader to retransmit an Accept",
+    "phase_2_us": "waiting for a quorum of votes after the last necessary Accept",
     "network_us": "the round trip between the client and the leader",
 }
 """The columns of a sweep that add up to the latency, each with a sentence that explains it."""
