@@ -219,7 +219,7 @@ def read_history(
     initial
         The initial value, in JSON or EDN.
     timed_out
-        With "ended", an operation must take effect before it times out, or never.
+        Whether an operation may still take effect after timing out ("pending") or not ("ended").
     per_key
         Declares that your model's keys are independent, so each is checked separately.
     """

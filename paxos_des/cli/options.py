@@ -176,7 +176,7 @@ def _scenario(default: str) -> Argument:
         type=expand_pattern,
         shell_complete=complete(SCENARIOS, MUTANTS),
         help="A TOML file, a built-in scenario or a built-in bug. The `scenarios` and `mutants` "
-        f"commands list the built-in ones. A Python file is short for --protocol. {default}",
+        f"commands list the built-in ones. A Python file is taken as the protocol. {default}",
     )
 
 
@@ -197,8 +197,8 @@ PROTOCOL = Option(
     metavar="NAME",
     shell_complete=complete(MUTANTS, files=False),
     help="Run this protocol: multi-paxos, a built-in bug, or your own as file.py. If the file "
-    "defines several classes, name one as file.py:Class, or one for each kind of node as "
-    "GROUP=file.py:Class, separated by commas.",
+    "defines several classes, write file.py:Class. For several kinds of node, write "
+    "front=file.py:Front,cache=file.py:Cache.",
 )
 SETTINGS = Option(
     ["--set", "settings"],

@@ -47,7 +47,7 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     client: NodeId  # the client's name
     sequence: int  # the number of the request at this client
     operation: Any  # what the client asks for
-    slot: Slot | None = None  # the slot that a Paxos response names; None for a lease read
+    slot: Slot | None = None  # the command's slot, in a Paxos response; None for a lease read
     result: Any = None  # the operation's result, if this is a response
 
 
@@ -99,7 +99,7 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
     chosen: int  # number of distinct commands chosen
     chosen_slots: int  # number of slots with a chosen value, no-ops included
     answered: int  # number of completed client requests, excluding reconfigurations
-    unanswered: int  # number of requests that were sent, and not answered
+    unanswered: int  # number of requests sent but never answered
     leased_reads: int  # number of reads that were answered under a lease, without a slot
     choose_us: Sequence[int]
     """Time from each command's first request until it was chosen, in the order chosen."""

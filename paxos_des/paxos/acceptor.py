@@ -29,7 +29,7 @@ NOBODY = -1
 
 
 class Acceptor(Node):
-    """Votes for proposals, and promises not to vote below a ballot.
+    """The Paxos acceptor, which makes promises and votes for proposals.
 
     To test a change, subclass it and override any of these methods:
 
@@ -50,9 +50,9 @@ class Acceptor(Node):
 
         assert simulate("crashes", protocol=Forgetful, seed=1).verdict == "violated"
 
-    Its state is `promised_ballot` (the promise for all slots) and two durable maps by slot,
-    `promises` and `votes`. It sends its votes to all `leaders`.
-    [Paxos extension points](roles.md) has the full list.
+    An acceptor keeps its promise for all slots in `promised_ballot`. Its per-slot `promises` and
+    `votes` are durable maps, keyed by slot. It sends its votes to all `leaders`. For the other
+    methods and attributes, see docs/reference/roles.md.
 
     In each slot, an acceptor honours the highest of three ballots: its promise for all slots (made
     to stable leaders), its promise for that slot, and its vote in that slot.
@@ -69,7 +69,7 @@ class Acceptor(Node):
         self.promised_ballot = NULL_BALLOT
         # Each change of these two is a write to the disk.
         self.promises: dict[Slot, Promised] = self.storage.map("promises")
-        self.votes: dict[Slot, Voted] = self.storage.map("votes")  # its last vote, by slot
+        self.votes: dict[Slot, Voted] = self.storage.map("votes")  # the latest vote in each slot
         self.lease_holder: int | None = None  # it promises nothing to any other leader
         self.truncated_below: Slot = 0
 

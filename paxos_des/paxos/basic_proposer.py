@@ -31,14 +31,17 @@ class SlotPhase1(msgspec.Struct):
 
 
 class SlotPhase2(msgspec.Struct):
-    """Waits for votes for `value` in `ballot`; the learner counts them."""
+    """One slot's phase 2: the proposer awaits votes for `value` in `ballot`.
+
+    The learner counts the votes.
+    """
 
     ballot: Ballot
     value: Value
 
 
 class Proposal(msgspec.Struct):
-    """One slot in flight. The leader would like it to hold `command`."""
+    """A leader's attempt to get `command` chosen in `slot`."""
 
     slot: Slot
     command: Value
@@ -49,7 +52,9 @@ class Proposal(msgspec.Struct):
 
 @has_variants
 class BasicProposer(Proposer):
-    """Proposes each command in the next slot at once, under a ballot of its own.
+    """The proposer for `phase1="per-slot"`, which runs both phases for each slot.
+
+    It proposes each command immediately, in the next slot and under a separate ballot.
 
     If nodes can crash, a new primary first runs phase 1 for all slots to discover which are in use,
     and fills them like any other gap. Otherwise, a value chosen in a slot that no running leader

@@ -77,7 +77,7 @@ class Leader(Node):
     - `follow(primary)` takes over or steps down.
     - `on_message`, `on_timer` and `send` see every message and timer.
 
-    This leader marks each slot that it learns ahead of an earlier one:
+    This leader reports whenever it learns a slot while an earlier one is still missing:
 
         from paxos_des import simulate
         from paxos_des.paxos import Leader
@@ -93,8 +93,11 @@ class Leader(Node):
 
     The most useful attributes are `is_primary`, `primary` (the leader it follows), `peers` (the
     other leaders), `settings`, `next_slot`, `learner.learned` (the values by slot) and `proposer`,
-    which sends `Prepare` and `Accept`. The constructor arguments `learner`, `per_slot`, `stable`
-    and `lease` replace components. [Paxos extension points](roles.md) has the full list.
+    which sends `Prepare` and `Accept`.
+
+    To replace a component, pass your own class to the constructor as `learner`, `lease`, `stable`
+    (the default proposer) or `per_slot` (the proposer for `phase1="per-slot"`). For the other
+    methods and attributes, see docs/reference/roles.md.
     """
 
     batcher: Batcher | None = None

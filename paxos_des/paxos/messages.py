@@ -18,7 +18,7 @@ from paxos_des.paxos.types import Ballot, Slot, Value, Vote
 
 
 class Prepare(Message, frozen=True, gc=False):
-    """Phase 1a: asks for a promise not to vote below `ballot`, and for the votes cast.
+    """Phase 1a: asks an acceptor to report its votes and promise not to vote below `ballot`.
 
     With a `slot`, it concerns only that slot. Otherwise, the promise covers the whole log, and the
     acceptor reports its votes from `from_slot` onwards.
@@ -70,8 +70,8 @@ class Nack(Message, frozen=True, gc=False):
 
 
 class Heartbeat(Message, frozen=True, gc=False):
-    """Announces that the sender is primary and has learned all slots below `learned`. If elections
-    compare ballots, it also carries the sender's winning `ballot`.
+    """Announces that the sender is primary and has learned all slots below `learned`. With
+    `elections="highest-ballot"`, it also carries the sender's `ballot`.
     """
 
     IDENTITY = ()
@@ -134,19 +134,19 @@ class Standing(Message, frozen=True, gc=False):
 
 
 class Forget(Message, frozen=True, gc=False):
-    """Asks a node to truncate its log: all leaders have snapshots of the slots below `below`."""
+    """Asks a node to delete the log before slot `below`, which all leaders' snapshots cover."""
 
     below: Slot
 
 
 class Gone(Message, frozen=True, gc=False):
-    """Refuses a `Prepare` or an `Accept`, because slots below `below` are truncated."""
+    """Rejects a `Prepare` or `Accept` because the log before slot `below` has been deleted."""
 
     below: Slot
 
 
 class Renew(Message, frozen=True, gc=False):
-    """Requests a lease: the acceptor must promise no other ballot while it lasts."""
+    """Requests a lease, during which the acceptor promises no other ballot."""
 
     ballot: Ballot
     number: int

@@ -184,9 +184,9 @@ class PaxosSettings(ProtocolSettings):
     batch_wait_us: parse.DurationOrZero = 1_000
     """Maximum time that the primary delays a request to fill a batch."""
     quorums: AnyQuorums = QuorumConfig()
-    """Which sets of acceptors are quorums: any `majority`; with `flexible 4 2`, any 4 in phase 1
-    and any 2 in phase 2; with `grid ROWS COLUMNS`, a row in phase 1 and a column in phase 2.
-    `unsafe 2 2` is like `flexible`, but also allows sizes with which quorums need not intersect.
+    """Which acceptors form a quorum. `flexible 4 2` requires any four in phase 1 and any two in
+    phase 2. `grid ROWS COLUMNS` requires a row in phase 1 and a column in phase 2. To allow quorums
+    that need not intersect, write `unsafe` instead of `flexible`.
     """
     max_slots: Count | Literal["unbounded"] = "unbounded"
     """Leaders propose only in slots below this number."""
@@ -197,8 +197,8 @@ class PaxosSettings(ProtocolSettings):
     heartbeat_interval_us: Duration = 1_000_000
     """Time between two heartbeats."""
     heartbeat_timeout: AnyDelay = Constant(2_000_000)
-    """Election timeout: how long a leader waits for a heartbeat before taking over. Written like
-    `delay`, and resampled after each heartbeat.
+    """Election timeout: how long a leader waits for a heartbeat before taking over. If you give a
+    distribution, it is resampled after each heartbeat.
     """
     elections: Literal["highest-index", "highest-ballot"] = "highest-index"
     """Which primary the other leaders follow if there are several: the one with the
@@ -213,7 +213,7 @@ class PaxosSettings(ProtocolSettings):
     rejection.
     """
     backoff_max_us: Duration = 50_000
-    """Maximum back-off after a rejection. Also doubles."""
+    """Maximum back-off. Doubles with each rejection."""
     gap_timeout_us: Duration = 1_000_000
     """Time after which the primary fills a gap in its log with a no-op."""
     catch_up_interval_us: Duration = 500_000

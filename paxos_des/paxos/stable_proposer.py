@@ -36,7 +36,10 @@ class Phase2(msgspec.Struct):
 
 @has_variants
 class StableProposer(Proposer):
-    """Keeps a window of slots in flight under one ballot. Other commands wait, oldest first."""
+    """The default proposer, which runs phase 1 once for all slots.
+
+    It keeps up to `window` slots in flight under one ballot. Other commands wait, oldest first.
+    """
 
     # A lease has made it back off. Meanwhile, other acceptors may still complete this phase.
     __refused_for_lease: Phase1 | None = None

@@ -14,7 +14,7 @@ from paxos_des.node.runtime.commands import freeze as freeze  # noqa: PLC0414
 
 
 class Ballot(NamedTuple):
-    """A Paxos ballot number. Ballots are ordered by round, then by leader, so none is shared.
+    """A Paxos ballot number. Ballots are ordered by round, then by leader.
 
     Source: *The Part-Time Parliament* 2.2 (a ballot number is a pair of number and priest);
     *Paxos Made Moderately Complex* 2.2.

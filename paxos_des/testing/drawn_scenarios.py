@@ -28,7 +28,7 @@ _DRAWS_MAX, _REJECTED_MAX = 8, 30
 
 
 def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
-    """Return a strategy for legal scenarios: `@given(runs(scenarios(protocol=…)))`.
+    """Return a strategy for valid scenarios: `@given(runs(scenarios(protocol=…)))`.
 
     Scenarios shrink towards a small, fault-free cluster. Each keyword sets a `Scenario` key to a
     value or a strategy, and the other keys are generated to match.

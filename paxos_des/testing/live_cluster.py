@@ -96,8 +96,10 @@ class LiveCluster:
 
     @untimed()
     def judge(self) -> tuple[Violation, ...]:
-        """Return the violations so far, including `linearizability`, invariants and `eventually`.
-        For checks that need a finished run, such as `liveness`, use `to_run().verdicts`.
+        """Check the cluster now, and return all violations found so far. To check `liveness`, which
+        needs a finished run, use `to_run().verdicts`.
+
+        The checks include `linearizability`, and your `invariants` and `eventually` functions.
         """
         if not self._is_busy:
             self._simulation.check_invariants()

@@ -76,7 +76,9 @@ class ClusterMachine(RuleBasedStateMachine):
 
     scenario: ClassVar[Scenario] = SMALL  # what is simulated; by default a small Paxos cluster
     seed: ClassVar[int | None] = None
-    """The cluster's seed. Without one, all choices are the default, and examples shrink best."""
+    """Seed for random delays and losses. Examples shrink best with None, which disables that
+    randomness.
+    """
     selected_checks: ClassVar[Collection[str]] = CHECKS  # the names of the checks, as in `simulate`
     cluster: LiveCluster  # the cluster of the current example
 

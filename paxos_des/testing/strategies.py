@@ -86,8 +86,9 @@ def runs(
 ) -> st.SearchStrategy[Run]:
     """Return a Hypothesis strategy that generates simulated runs: `@given(runs(scenarios()))`.
 
-    For each example, it briefly fuzzes the scenario, and gives your test a failing run if it finds
-    one, or else a random run. `runs(acceptors=3)` is short for `runs(scenarios(acceptors=3))`.
+    For each example, the strategy briefly fuzzes the scenario. Your test receives a failing run if
+    one is found, and a random run otherwise. `runs(acceptors=3)` is short for
+    `runs(scenarios(acceptors=3))`.
 
     Always pass an argument: for compatibility, a bare `runs()` generates version 0.1.0's test cases
     instead of `Run` objects.

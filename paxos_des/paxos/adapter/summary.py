@@ -17,7 +17,7 @@ PARTS = {
     "phase_2_us": "waiting for a quorum of votes after the last necessary Accept",
     "network_us": "the round trip between the client and the leader",
 }
-"""The columns of a sweep that add up to the latency, each with a sentence that explains it."""
+"""The sweep columns that break latency down into parts, with their descriptions."""
 PAXOS_COLUMNS = {
     **{name: f"in Paxos, part of each latency: {says}" for name, says in PARTS.items()},
     "chosen": "in Paxos, number of commands that were chosen in the whole run",

@@ -67,7 +67,7 @@ class Exploration:
     states
         How many states of the cluster were visited.
     scope
-        What was searched. Its `not_covered` names each limit that applies.
+        The search's bounds. `scope.not_covered` lists what was left out.
     reason
         A sentence that explains the verdict.
     histories
@@ -76,7 +76,7 @@ class Exploration:
     steps
         The events that lead to the violation.
     failure
-        The violation as a `Failure`, which the simulator replays; None if there is none.
+        The counterexample, if one was found.
     """
 
     verdict: Verdict
@@ -112,7 +112,8 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     crashes, timeouts, duplicates
         The maximum number of each per schedule.
     requests
-        Defaults to the scenario's request count, or two if that exceeds four.
+        Number of client requests. By default, the scenario's number is used if it is at most four;
+        otherwise, two are sent.
     crashing
         A pattern for the nodes that may crash, such as `acceptor-*`.
     full

@@ -119,7 +119,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     Parameters
     ----------
     scenario
-        Omit it for the [default search](fuzzing.md#without-a-scenario), which tries many.
+        If omitted, the search [tries many scenarios](fuzzing.md#without-a-scenario).
     seeds
         A range, or a count: 100 means `range(100)`. By default, the search tries 1,000 seeds, or as
         many as fit in `max_seconds` if you set that.

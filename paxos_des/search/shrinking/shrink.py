@@ -84,7 +84,7 @@ class Shrunk:
 
     failure: Failure  # the smallest failure that was found
     runs: int
-    is_minimal: bool  # whether shrinking finished, so no single override can be removed
+    is_minimal: bool  # whether shrinking finished, so each remaining delay or fault is needed
     before: int
     was_interrupted: bool = False
     statistics: dict[str, PassStatistics] = field(default_factory=dict)  # by pass

@@ -91,8 +91,9 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
 
 
 def with_bugs(*bugs: str) -> Paxos:
-    """Like `program_2009`, but name the protocol by joining the bugs' names. A scenario rejects
-    names over 200 characters, so use `program_2009` to combine many bugs.
+    """Like `program_2009`, but name the protocol after its bugs.
+
+    A scenario rejects names over 200 characters, so use `program_2009` to combine many bugs.
     """
     chosen = _checked(bugs)
     name = "-and-".join(("paxos-2009-with", *chosen)) if chosen else "paxos-2009-correct"
