@@ -82,6 +82,12 @@ def test_a_preset_is_named_only_if_it_has_all_that_is_missing():
     assert "lasting faults" not in " ".join(fuzz("lasting", 4, protocol=Raft).not_tried)
 
 
+def test_the_advice_keeps_the_settings_that_a_protocol_may_rely_on():
+    scenario = Scenario(protocol=Raft, requests=1, client_retries="off", horizon="1s")
+
+    assert "keep any setting" in fuzz(scenario, 1, strategy="random-delays").not_tried[0]
+
+
 def test_more_seeds_are_advised_only_if_the_scenario_rules_nothing_out():
     options = "--seeds", "10", "--jobs", "1"
 

@@ -147,9 +147,11 @@ class Untried:
             "strategy"
         )
         name = "everything" if self._scenario.definition.draws_scenarios else "lasting"
-        if _ruled_out(situations, Scenario.named(name), DEFAULT, is_default=False):
-            return advice
-        return f"{advice}, or fuzz the preset {name}"
+        if not _ruled_out(situations, Scenario.named(name), DEFAULT, is_default=False):
+            advice += f", or fuzz the preset {name}"
+        if self._scenario.has_user_code and self._scenario.changes.keys() - {"protocol"}:
+            advice += " (but keep any setting that your protocol relies on)"
+        return advice
 
 
 def _advice_for_drawn(keys: list[str], schedules: int) -> str:
