@@ -80,6 +80,18 @@ def test_timeouts_follow_the_faults_of_their_node(fault, times_ms):
     assert log_of(tick, faults=[{"at": "300ms", **fault}]) == times_ms
 
 
+def test_time_keeps_passing_after_a_timeout_has_fired_early():
+    def hurried(node, log):
+        yield node.env.timeout(0.5)
+        node.send(node.name, Ping())  # it takes 1 µs
+        yield node.receive(Ping)
+        log.append((node.now, node.env.now))
+
+    early = {"at": "100ms", "timeout": "node-0", "timer": "hurried*"}
+
+    assert log_of(hurried, faults=[early]) == [(0.100001, 0.500001)]
+
+
 def test_holding_the_timer_of_one_process_leaves_the_others_running():
     def held(node, log):
         node.env.process(tick(node, log))
