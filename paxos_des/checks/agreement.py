@@ -155,9 +155,9 @@ class NeverUnlearned(Check):
 
 class SomethingChosen(Check):
     """The run completes a request or learns a command. Otherwise, the verdict is `unknown`.
+    A `Program` must complete a request.
 
     A run without progress breaks no safety rule, but it does not show that the protocol works.
-    For a `Program`, learning a command is not enough: it must complete a request.
     """
 
     name: ClassVar[str] = "something-chosen"

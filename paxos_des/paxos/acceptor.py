@@ -33,8 +33,8 @@ class Acceptor(Node):
 
     To test a change, subclass it and override any of these methods:
 
-    - `_on_prepare(sender, prepare)` answers a `Prepare` for one slot.
-    - `_on_prepare_all(sender, prepare)` answers a `Prepare` for all slots.
+    - `_on_prepare(sender, prepare)` answers a `Prepare` for one slot, if `phase1="per-slot"`.
+    - `_on_prepare_all(sender, prepare)` answers a `Prepare` for all slots, which is the default.
     - `_on_accept(sender, accept)` votes for a proposal or rejects it.
     - `_on_forget(below)` deletes the promises and votes for earlier slots.
 
@@ -50,9 +50,11 @@ class Acceptor(Node):
 
         assert simulate("crashes", protocol=Forgetful, seed=1).verdict == "violated"
 
-    An acceptor keeps its promise for all slots in `promised_ballot`. Its per-slot `promises` and
-    `votes` are durable maps, keyed by slot. It sends its votes to all `leaders`. For the other
-    methods and attributes, see docs/reference/roles.md.
+    An acceptor keeps its promise for all slots in `promised_ballot`, which is only in memory. To
+    make a new promise durable, also set `self.storage["promised"] = Promised(ballot, from_slot=0)`.
+
+    Its per-slot `promises` and `votes` are durable maps, keyed by slot. It sends its votes to all
+    `leaders`. For the other methods and attributes, see docs/reference/roles.md.
 
     In each slot, an acceptor honours the highest of three ballots: its promise for all slots (made
     to stable leaders), its promise for that slot, and its vote in that slot.

@@ -95,9 +95,9 @@ class Leader(Node):
     other leaders), `settings`, `next_slot`, `learner.learned` (the values by slot) and `proposer`,
     which sends `Prepare` and `Accept`.
 
-    To replace a component, pass your own class to the constructor as `learner`, `lease`, `stable`
-    (the default proposer) or `per_slot` (the proposer for `phase1="per-slot"`). For the other
-    methods and attributes, see docs/reference/roles.md.
+    To replace a component, call `super().__init__(*args, stable=MyProposer)` in your `__init__`.
+    The other components are `learner`, `lease` and `per_slot` (the proposer for
+    `phase1="per-slot"`). For more methods and attributes, see docs/reference/roles.md.
     """
 
     batcher: Batcher | None = None

@@ -69,7 +69,7 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
     """How long the fault lasts. If omitted, `wipe` and `power-loss` last 1 ms, and other faults
-    last until you end them, for example with `heal`.
+    last until you end them, for example with `heal = "all"`.
     """
     when: When = "now"
     """When to crash. `before-durable` and `after-durable` crash the node at its next disk write;

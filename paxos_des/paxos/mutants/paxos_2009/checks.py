@@ -58,10 +58,10 @@ class OneSlotEach(Check):
 
 
 class LearnedInTime(Check):
-    """Some leader learns each request within two minutes.
+    """Some leader learns each request within two minutes. Only two variants have this check.
 
-    Only two mutants have this check. Two minutes is time for eight housekeepings. The program does
-    not resend messages, so this check makes no sense if messages are lost.
+    Two minutes is time for eight housekeepings. The program does not resend messages, so this check
+    makes no sense if messages are lost.
     """
 
     name: ClassVar[str] = "learned-in-time"
