@@ -11,7 +11,8 @@ Wrongly inferring an old rule could make correct code fail (`crash_rules` is har
 `progress_rules` affects only progress checks). Inference is therefore restricted:
 
 - A failure file gets such a rule only if that reproduces its digest, or if the violation has merely
-  moved to a different source line.
+  moved to a different source line. A token does not describe its violation, so it also gets such a
+  rule if that makes the same check fail with an exception that passes through a built-in role.
 - A pinned example gets one only when needed to apply all its overrides, and never gets the old
   `default_random`, `timer_rules`, `value_rules` or `override_rules`.
 """
@@ -177,5 +178,7 @@ def _has_saved_violation(run: Run, saved: Failure) -> bool:
     violation = run.first_violation
     if violation is None or violation.line is None or run.unused_overrides:
         return False
+    if not saved.message:  # a token, whose digest cannot match either: see `old_digests`
+        return run._has_package_calls and violation.check == saved.check
     has_moved = violation.line != saved.violation.line
     return has_moved and violation.time_us == saved.time_us and is_same_bug(violation, saved)

@@ -16,6 +16,7 @@ from paxos_des.checks.check import CheckContext
 from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.names import is_of_package
 from paxos_des.node import Request, Write
+from paxos_des.node.runtime.mistakes import refuse_argument
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.runtime.stored_values import WatchedValues
 from paxos_des.node.runtime.timers import Timer, TimerNames
@@ -95,6 +96,12 @@ class _OldRuntime(Runtime):
     def _create(self, *arguments: Any, **options: Any) -> Any:
         self.watched, self.timer_names = _WatchedFields(), _NamesByFields()
         return super()._create(*arguments, **options)
+
+    def _copy_to_send(self, message: Any) -> Any:
+        kind: Any = type(message)
+        if fields_of(kind)[0] is None:
+            refuse_argument("send", "a dataclass or a named tuple", message)
+        return super()._copy_to_send(message)
 
     def learned(self, index: Any, value: Any) -> None:
         super().learned(index, _for_checks(copy_of(value, "learned")))

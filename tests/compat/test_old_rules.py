@@ -176,6 +176,16 @@ def a_custom_message_frees_no_vote(keys):
     )
 
 
+class SendsDict(Node):
+    def run(self):
+        self.send(self.peers, {"type": "hello"})
+        yield self.receive()
+
+
+def a_dict_cannot_be_sent(keys):
+    return run_of(PEERS | keys, protocol=SendsDict).verdicts["no-exceptions"] == "violated"
+
+
 class Overrides(Leader):
     def _complete_reconfiguration(self):
         self.reached("override")
@@ -192,6 +202,7 @@ SYMPTOMS = [
     ("crash_rules", a_crash_outlasts_its_duration),
     ("timer_rules", the_time_is_rounded),
     ("value_rules", an_attribute_is_ignored),
+    ("value_rules", a_dict_cannot_be_sent),
     ("override_rules", an_override_is_ignored),
     ("role_rules", storage_is_empty_in_init),
     ("mutant_rules", a_mutant_has_a_second_bug),

@@ -16,4 +16,7 @@ def test_a_run_that_ignored_an_override_is_reproduced(name, monkeypatch):
     assert code == 1
     assert "override_rules=v2" in printed
     assert in_process(*replay, "--set", "override_rules=v2")[0] == 0
+    token = Path(f"{name}.token").read_text(encoding="utf-8")
+    assert in_process("replay", token, "--exact")[0] == 1
+    assert in_process("replay", token, "--exact", "--protocol", "multi-paxos")[0] == 0
     assert in_process("show", f"{name}.jsonl", "--step", "1", "--trust")[0] == 0

@@ -26,6 +26,10 @@ class WithoutHelper(Leader):
 
 
 if __name__ == "__main__":
+    from pathlib import Path
+
+    from paxos_des.search.failures.tokens import Failure, token_of
+
     for name in ("WithoutNoops", "WithoutHelper"):
         run = simulate(
             "reconfigure",
@@ -43,3 +47,4 @@ if __name__ == "__main__":
         )
         run.trace.save(f"{name}.jsonl")
         run.save(f"{name}.json")
+        Path(f"{name}.token").write_text(token_of(Failure.load(f"{name}.json")))
