@@ -74,10 +74,9 @@ def propose_noops_of(proposer: Proposer) -> Callable[[int], object] | None:
     """Return the method to call. A proposer without a built-in base class may have none."""
     if is_override(proposer, NOOPS, 1):
         return proposer.propose_noops
-    if _has_old_rules(proposer):
-        return built_in(proposer, NOOPS)
     inner = getattr(getattr(proposer, NOOPS, None), "__self__", proposer)  # behind a wrapper
-    return built_in(proposer, NOOPS) or (None if inner is proposer else propose_noops_of(inner))
+    uses_inner = inner is not proposer and not _has_old_rules(proposer)
+    return built_in(proposer, NOOPS) or (propose_noops_of(inner) if uses_inner else None)
 
 
 def _takes_below(method: object) -> bool:
