@@ -63,11 +63,14 @@ def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch, tmp
 
 
 @pytest.mark.compare
-def test_a_wrong_call_is_the_bug_that_the_last_release_has_saved(tmp_path, monkeypatch):
-    monkeypatch.setattr(wrong_calls, "Scenario", partial(Scenario, timer_rules="v1"))
+@pytest.mark.parametrize(
+    ("release", "keys"), [("a1c57829", {"timer_rules": "v1"}), (COMPARED[-1], {})]
+)
+def test_a_wrong_call_is_the_bug_that_a_release_has_saved(release, keys, tmp_path, monkeypatch):
+    monkeypatch.setattr(wrong_calls, "Scenario", partial(Scenario, **keys))
     calls = [one for one in CALLS if "receive" not in one]  # its started processes could not
     cases = drawn([*product(calls, VALUES)], 500)
-    released = call_in(COMPARED[-1], wrong_calls.__file__, "outcomes", cases, cwd=tmp_path)
+    released = call_in(release, wrong_calls.__file__, "outcomes", cases, cwd=tmp_path)
 
     for case, old, new in zip(cases, released, outcomes(cases), strict=True):
         call, value = case
