@@ -156,7 +156,7 @@ def test_the_scenario_keys_begin_with_acceptors_and_quorums() -> None:
 
 def test_each_key_is_described_once_and_those_of_old_rules_with_the_formats() -> None:
     current = [key for key, _ in _described_keys("reference/scenario-keys.md")]
-    old = [one.key for one in CORRECTIONS]
+    old = [one.key for one in CORRECTIONS if one.key != "rules"]
 
     assert [key for key in old if f"`{key}`" not in DOCS["formats.md"]] == []
     assert sorted(current + old) == sorted(key.removesuffix("_us") for key in FIELDS), (

@@ -66,6 +66,7 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "protocol",
         "nodes",
         "params",
+        "rules",
         "default_random",
         "event_limit",
         "handler_cpu_limit_us",

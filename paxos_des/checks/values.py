@@ -3,6 +3,7 @@
 from paxos_des.node.runtime.commands import Batch, Command
 from paxos_des.node.values.equality import CONTENT, value_key
 from paxos_des.node.values.requests import describe_request, request_in_data
+from paxos_des.node.values.shared_parts import is_compact
 
 
 def describe_value(value: object) -> str:
@@ -16,6 +17,10 @@ def describe_value(value: object) -> str:
     match value:
         case Batch(commands):
             text = f"a batch ({'; '.join(map(describe_value, commands))})"
+        case {"$type": "$shared", "value": whole}:
+            text = describe_value(whole)
+        case {"$type": "$part"}:
+            text = "…"
         case {"$type": "set", "items": list(items)} if items:
             text = f"{{{', '.join(map(describe_value, items))}}}"
         case {"$type": str(name), **fields}:
@@ -43,6 +48,8 @@ def describe_different(one: object, other: object) -> tuple[str, str]:
     fields do, return their JSON.
     """
     first, second = describe_value(one), describe_value(other)
+    if first == second and is_compact(one):
+        return first, f"{second} with a different inner part"
     if first == second:
         return value_key(one).decode(), value_key(other).decode()
     return first, second

@@ -145,8 +145,8 @@ def suite_with_code(path: Path, header: TraceHeader, *, trust: bool) -> tuple[Sc
     """Return the scenario of a saved trace, as `scenario_of_trace` does, and its checks."""
     scenario = judged = scenario_of_trace(path, header, trust=trust)
     with naming_versions(header.made_with):
-        if header.own_model and "value_rules" not in header.scenario:
-            judged = scenario.replace(value_rules="v1")  # its results lack undeclared attributes
+        if header.own_model and "rules" not in header.scenario:  # results need the old attributes
+            judged = scenario.replace(rules=1, value_rules=header.scenario.get("value_rules", "v1"))
         return scenario, make_saved_suite(
             judged, header.checks, header.version, header.eventually, header.protocol
         )

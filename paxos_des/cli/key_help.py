@@ -31,9 +31,9 @@ KEY_GROUPS = {
         gap_timeout catch_up_interval catch_up_batch snapshot_interval peer_timeout""",
     "Leases and reconfiguration in Paxos": """reads lease_duration max_clock_drift reconfigurations
         reconfiguration_lag standby_acceptors""",
-    "Keys that shrinking sets": "default_seed recovery_bound",
+    "Keys of saved runs": "rules default_seed recovery_bound",
 }
-"""The scenario keys by subject. Each key is here, or else in `CORRECTIONS`."""
+"""The scenario keys by subject. The keys for single old rules are only in `CORRECTIONS`."""
 
 
 class KeyHelp(NamedTuple):

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from paxos_des.cli.files import load_failure
+from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import RANDOM_KEYS
 from paxos_des.cluster.narrator import Narrator
@@ -24,6 +25,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.edits import CODE_KEYS
 from paxos_des.search.failures.failure import (
+    BEFORE_SHRINKING,
     BEFORE_VARYING,
     DEFAULT_SEARCH,
     PROGRESS,
@@ -62,6 +64,11 @@ class WhatIf:
     @property
     def sets_horizon(self) -> bool:
         return any(parse_setting(one)[0].removesuffix("_us") == "horizon" for one in self.settings)
+
+    @property
+    def sets_rules(self) -> bool:
+        keys = dict(map(parse_setting, self.settings))
+        return any(one.key in keys for one in CORRECTIONS)
 
     @property
     def changes(self) -> list[str]:
@@ -167,8 +174,9 @@ class WhatIf:
             parse_setting(one)[0].split(".")[0].removesuffix("_us") for one in self.settings
         }
         found = dict(failure.found)
-        if isinstance(keys := found.get(BEFORE_VARYING), dict):
-            found[BEFORE_VARYING] = {key: one for key, one in keys.items() if key not in set_keys}
+        for note in (BEFORE_SHRINKING, BEFORE_VARYING):
+            if isinstance(keys := found.get(note), dict):
+                found[note] = {key: one for key, one in keys.items() if key not in set_keys}
         if isinstance(given := found.get(DEFAULT_SEARCH), list):
             found[DEFAULT_SEARCH] = [*given, *sorted(set_keys)]
         # A seed is stuck or not with any horizon, but other keys outdate the note.

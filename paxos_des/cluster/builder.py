@@ -23,7 +23,7 @@ from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.support.first_release import compat, has_old_hooks
 
-_rules_of = attrgetter("default_random", *(key for key in FIELDS if key.endswith("_rules")))
+_rules_of = attrgetter("default_random", *(key for key in FIELDS if key.endswith("rules")))
 _CURRENT_RULES = _rules_of(Scenario)
 
 

@@ -26,8 +26,8 @@ HISTORY_CHECKS = frozenset((*CHECKS, *LAWS)) - {"no-exceptions"}
 @once_per_scenario
 def make_check_context(scenario: Scenario) -> CheckContext:
     context = scenario.definition.check_context(scenario)
-    if scenario.value_rules == "v1":
-        context = compat("old_values").with_declared_results(context)
+    if scenario.value_rules == "v1" or scenario.rules == 1:
+        context = compat("old_values").with_old_results(context, scenario)
     return context
 
 

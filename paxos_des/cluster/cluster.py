@@ -1,6 +1,7 @@
 """The cluster of one run: machines, the network between them, and the faults."""
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial, wraps
 from operator import itemgetter
@@ -217,11 +218,7 @@ class Cluster:
         self.roster.watches_sends = self.roster.links is not None or bool(protocol.kinds)
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         create = partial(builder.make_node, self, prepared.client_config)
-        if protocol.has_own_roles:  # their `__init__` runs now, and may draw random numbers
-            with _diverted_draws(scenario):
-                self._add_all(create)
-        else:
-            self._add_all(create)
+        self._add_all(create)
         self.processors = {
             name: self.machines[name].use_processor(*costs)
             for name, costs in prepared.costs.items()
@@ -307,8 +304,15 @@ class Cluster:
         self.env.clear()
 
     def _add_all(self, create: Callable[[NodeId], Node | type[Node]]) -> None:
-        for name in self.scenario.node_names:
-            self._add(name, partial(create, name))
+        # The `__init__` of a user's role runs now, and may draw random numbers.
+        draws = _diverted_draws(self.scenario) if self.protocol.has_own_roles else nullcontext()
+        try:
+            with draws:
+                for name in self.scenario.node_names:
+                    self._add(name, partial(create, name))
+        finally:
+            if self.roster.seeded_numpy:
+                self.roster.seeded_numpy.give_back()
 
     def _add(self, name: NodeId, create: NodeFactory) -> None:
         scenario, pump = self.scenario, None

@@ -1,12 +1,15 @@
 """Rules of the simulation that a release has corrected. A saved run keeps the rules that made it.
 
-A scenario key selects each old rule. Failures, tokens, traces and printed examples state the keys
-that can change their run. So a file that lacks such a key is older than the correction,
-and `compat.inferred_rules` determines its rules. `scenario.keys` describes each old rule.
+Failures, tokens, traces, sweep tables and printed examples record the scenario key `rules`, which
+settles how they run. A new correction takes the next number.
+
+Before that number existed, each correction had a key of its own, which a file stated if it could
+change the run. A file that lacks such a key is older than the correction, and
+`compat.inferred_rules` determines its rules. `scenario.keys` describes each old rule.
 """
 
 from collections.abc import Callable, Collection, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.names import is_of_package
@@ -42,7 +45,7 @@ class Correction(NamedTuple):
     """A scenario key, its value for the old rule, and whether the rule can change a run."""
 
     key: str
-    old: str
+    old: str | int
     applies: Callable[[RunInput], bool]
     is_sound: bool = True  # correct code passes with the old rule, too
     is_always_saved: bool = True  # each release with the new rule writes the key into its files
@@ -106,29 +109,30 @@ CORRECTIONS = (
     Correction("timer_rules", "v1", _has_own_nodes, is_sound=False, is_tried=False),
     Correction("value_rules", "v1", _has_own_nodes, is_sound=False, is_tried=False),
     Correction("override_rules", "v1", _has_own_roles, is_sound=False, is_tried=False),
+    Correction("rules", 1, _has_own_nodes, is_sound=False, is_tried=False),
 )
-"""The oldest comes first."""
+"""The oldest comes first. The list is final, because later files record `rules`."""
 RULES_OF_CHECKS = ("role_rules", "record_rules")
 """These keys change how a trace is judged."""
 
 
-def rules_to_save(run: RunInput, *, is_code: bool = False) -> dict[str, str]:
-    """Return the keys that a saved run has to state."""
-    needed = (one for one in CORRECTIONS if (one.is_tried or not is_code) and one.applies(run))
-    return {one.key: getattr(run.scenario, one.key) for one in needed}
+def keys_to_save(scenario: Scenario) -> dict[str, Any]:
+    """Return the scenario of a saved run. Unlike `to_dict`, this always includes `rules`."""
+    return scenario.to_dict() | {"rules": scenario.rules}
 
 
 def scenarios_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     """Return the scenarios that may have produced a saved run: just one if it states its rules."""
-    if unstated_rules(run) or has_unstated_groups(run.scenario):
+    is_numbered = "rules" in run.scenario.given_keys
+    if not is_numbered and (unstated_rules(run) or has_unstated_groups(run.scenario)):
         return list(compat("inferred_rules").rules_of_file(run, has_made_with=has_made_with))
     return [run.scenario]
 
 
-def old_rules_of_checks(stated: Collection[str]) -> dict[str, str]:
+def old_rules_of_checks(stated: Collection[str]) -> dict[str, str | int]:
     """Return the rules that have judged a trace of a user's roles which states only these keys."""
     old = {one.key: one.old for one in CORRECTIONS}
-    return {key: old[key] for key in RULES_OF_CHECKS if key not in stated}
+    return {key: old[key] for key in RULES_OF_CHECKS if key not in stated and "rules" not in stated}
 
 
 def has_unstated_groups(scenario: Scenario) -> bool:
@@ -143,4 +147,6 @@ def has_unstated_groups(scenario: Scenario) -> bool:
 
 def unstated_rules(run: RunInput) -> list[Correction]:
     given = run.scenario.given_keys
+    if "rules" in given:
+        return []
     return [one for one in CORRECTIONS if one.key not in given and one.applies(run)]

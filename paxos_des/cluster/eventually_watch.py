@@ -221,6 +221,8 @@ class EventuallyWatch:
                     break
 
     def _holds(self, function: Property, nodes: list[Node]) -> bool:
+        seeded_numpy = self._cluster.roster.seeded_numpy
+        numpy_state = seeded_numpy and seeded_numpy.checkpoint()
         try:
             found = function(nodes, *self._functions[function])
         except RunawayError:
@@ -234,6 +236,9 @@ class EventuallyWatch:
                     text += f", without {', '.join(left_out)}"
                 self._errors[function] = text, calls, details_of(error, map(type, nodes))
             return False
+        finally:
+            if numpy_state:
+                seeded_numpy.set_state(numpy_state)
         if found is not None:
             got = f"one that returns {short_repr(found)}"
             if isgenerator(found) or iscoroutine(found):

@@ -1,8 +1,10 @@
 """Makes `random` and `numpy.random` deterministic inside a node.
 
 While a user's protocol runs, calls to the global generators are diverted to generators of the
-calling node, so the real ones never change. The node is found on the call stack. That works for
+calling node, so the real ones keep their state. The node is found on the call stack. That works for
 threads and for nested or interleaved simulations, and costs nothing until a node draws a number.
+
+Each invariant and `eventually` function also has its own generators, so it cannot change the run.
 """
 
 # ruff: noqa: ANN401, S311 - they stand for any function, and have to be reproducible
@@ -14,8 +16,8 @@ from functools import partial, wraps
 from importlib.machinery import ModuleSpec, PathFinder
 from types import FrameType, ModuleType
 from typing import Any
-from weakref import WeakKeyDictionary
 
+from paxos_des.cluster.seeded_numpy import SeededNumpy, displaced_generator
 from paxos_des.errors import call_for_user, refuse
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
@@ -29,15 +31,19 @@ _NUMPY_ALIASES = {"ranf": "random_sample", "sample": "random_sample"}
 _SEED_BITS = 128
 _RUN_NODES = frozenset((Runtime.__module__, Processes.__module__))
 _OBSERVE_NODES = frozenset((
-    Roster.__module__, "paxos_des.sim.trace", "paxos_des.sim.network",
-    "paxos_des.cluster.operations", "logging", "bdb",
+    "paxos_des.sim.trace", "paxos_des.sim.network", "paxos_des.cluster.operations", "logging",
+    "bdb",
 ))  # fmt: skip
-"""These call invariants, observers and workloads during a node's step. A replay may omit such
-calls, so they must not use up the node's numbers."""
+"""These call observers and workloads during a node's step. A replay may omit such calls, so they
+must not use up the node's numbers."""
+_CALL_CHECKS = {
+    Roster.__module__: "check_invariants",
+    "paxos_des.cluster.eventually_watch": "_holds",
+}
+"""By module, the methods that call a user's check. It is in their variable `function`."""
 _IMPORTS, _TRIES_CONSTRUCTORS = "importlib._bootstrap", "paxos_des.cluster.untested"
 
 _Generators = dict[type, Any]
-_SEEDED_BY_NODES: WeakKeyDictionary[Roster, _Generators] = WeakKeyDictionary()
 
 
 class NodeGenerators:
@@ -47,10 +53,10 @@ class NodeGenerators:
     one each, `random.seed(42)` would give all nodes the same timeouts forever.
     """
 
-    def __init__(self, seed: int | str, seeded_by_nodes: _Generators) -> None:
+    def __init__(self, seed: int | str, roster: Roster | None = None) -> None:
         self.entropy = random.Random(f"global generators/{seed}")
         self._own: _Generators = {}
-        self._seeded_by_nodes = seeded_by_nodes
+        self._roster = roster  # None unless they belong to a node
 
     def call(self, kind: type, name: str, arguments: Sequence[Any], options: dict[str, Any]) -> Any:
         """Call a method of the node's generator of the given class."""
@@ -59,28 +65,39 @@ class NodeGenerators:
             if seed is None:
                 self._own.pop(kind, None)
                 return None
-            if kind not in self._seeded_by_nodes:
-                self._seeded_by_nodes[kind] = kind(0)
-            self._own[kind] = self._seeded_by_nodes[kind]
+            self._own[kind] = kind(0) if self._roster is None else _shared(kind, self._roster)
         elif kind not in self._own:
             self._own[kind] = kind(self.entropy.getrandbits(32))  # NumPy allows no more bits
         return call_for_user(getattr(self._own[kind], name), *arguments, **options)
 
 
+def _shared(kind: type, roster: Roster) -> object:
+    if kind is random.Random:
+        roster.seeded_random = roster.seeded_random or random.Random(0)
+        return roster.seeded_random
+    roster.seeded_numpy = roster.seeded_numpy or SeededNumpy()
+    roster.seeded_numpy.borrow()
+    return roster.seeded_numpy
+
+
 def running_generators() -> NodeGenerators | None:
-    """Return the generators of the node that has made the current call, or None outside a node."""
+    """Return the generators of the node or check that has made the current call, if any."""
     if IN_SIGNAL_HANDLER.get() or _is_program_active():
         return None
     frame: FrameType | None = sys._getframe(1)
     preparing = None
     while frame is not None:
-        module = frame.f_globals.get("__name__")
+        module = frame.f_globals.get("__name__", "")
         if module in _OBSERVE_NODES:
-            return None
+            break
         if module == _TRIES_CONSTRUCTORS:
             return _SPARE
         if module == _IMPORTS:
             preparing = _SPARE
+        elif _CALL_CHECKS.get(module) == frame.f_code.co_name:
+            generators = _generators_of_check(frame)
+            if generators or module == Roster.__module__:  # else an old rule uses the node's
+                return preparing or generators
         elif module in _RUN_NODES:
             owner = frame.f_locals.get("self")
             runtime = owner._machine.runtime if isinstance(owner, Processes) else owner
@@ -90,15 +107,26 @@ def running_generators() -> NodeGenerators | None:
     return None
 
 
-_SPARE = NodeGenerators(0, {})
+_SPARE = NodeGenerators(0)
 """For code that runs once per process or scenario. Otherwise the first run would be different."""
 
 
 def _generators_of(runtime: Runtime) -> NodeGenerators | None:
     if not hasattr(runtime, "generators"):
-        seeded_by_nodes = _SEEDED_BY_NODES.setdefault(runtime.roster, {})
-        runtime.generators = NodeGenerators(runtime.random_seed(), seeded_by_nodes)
+        runtime.generators = NodeGenerators(runtime.random_seed(), runtime.roster)
     generators: NodeGenerators | None = runtime.generators
+    return generators
+
+
+def _generators_of_check(caller: FrameType) -> NodeGenerators | None:
+    """Seed them with the check's name: a replay has no seed, and may run only this check."""
+    owner, name = caller.f_locals["self"], getattr(caller.f_locals.get("function"), "__name__", "")
+    by_name = (owner if isinstance(owner, Roster) else owner._cluster.roster).check_generators
+    if by_name is None:
+        return None
+    if name not in by_name:
+        by_name[name] = NodeGenerators(name)
+    generators: NodeGenerators = by_name[name]
     return generators
 
 
@@ -109,6 +137,8 @@ def _diverted(real: Callable[..., Any], kind: type, name: str) -> Callable[..., 
     def draw(*arguments: Any, **options: Any) -> Any:
         if generators := running_generators():
             return generators.call(kind, name, arguments, options)
+        if kind is not random.Random and (displaced := displaced_generator()):
+            return call_for_user(getattr(displaced, name), *arguments, **options)
         return call_for_user(real, *arguments, **options)
 
     vars(draw)["is_replacement"] = True

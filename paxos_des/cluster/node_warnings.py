@@ -1,4 +1,4 @@
-"""Warnings about what the nodes of a finished run were left waiting for."""
+"""Warnings about the nodes of a finished run, such as what they were left waiting for."""
 
 import sys
 from collections.abc import Iterator
@@ -15,6 +15,7 @@ from paxos_des.sim.describe import format_duration
 COMMON_SHARE = 0.25
 """A search or a test repeats a warning only if this share of its runs has it. In a few runs, faults
 alone can make a correct process miss its messages."""
+IGNORED_ATTRIBUTES = "ignored attributes"
 
 
 def node_warnings(cluster: Cluster) -> dict[str, str]:
@@ -25,6 +26,12 @@ def node_warnings(cluster: Cluster) -> dict[str, str]:
         found["long timer"] = (
             f"a timeout never fires, because it is longer than the horizon of "
             f"{format_duration(roster.horizon_us)}: times are in seconds (raise horizon{unit})"
+        )
+    if differing := roster.ignored_attributes.differing:
+        found[IGNORED_ATTRIBUTES] = "; ".join(
+            f"nodes learn {owner} values that differ only in `{name}`, which is not a field, so "
+            "they count as equal (declare it as a field if it is part of the value)"
+            for owner, name in differing
         )
     is_inactive = None in (roster.first_contact_us, roster.first_learned_us)
     for name in roster.names:

@@ -13,7 +13,7 @@ from paxos_des.checks.check import Verdict
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.cluster.client_queues import ClientQueues
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
-from paxos_des.cluster.corrected_rules import RunInput, rules_to_save
+from paxos_des.cluster.corrected_rules import keys_to_save
 from paxos_des.errors import Tolerated, missing_attribute
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Command, Slot
@@ -324,11 +324,10 @@ def header_of(
     replica = scenario.definition.check_context(scenario).replica
     is_on_instance = replica == "none" and "linearizability" in checks
     has_model = callable(replica) or is_on_instance
-    schedule = tuple(schedule)
     return TraceHeader(
         TRACE_FORMAT,
         TRACE_VERSION,
-        scenario.to_dict() | rules_to_save(RunInput(scenario, schedule, seed)),
+        keys_to_save(scenario),
         seed,
         tuple(override.to_dict() for override in schedule),
         scenario.protocol,

@@ -6,5 +6,5 @@ An ordinary run imports nothing from here, although subclassing a leader, propos
 their former private names.
 
 A run can need several old rules at once, so `with_rule` combines their subclasses into one class.
-If an old file does not state its rules, `compat/inferred_rules.py` finds them by trial runs.
+If an old file does not record `rules`, `compat/inferred_rules.py` finds them by trial runs.
 """

@@ -1,4 +1,6 @@
-"""Infers the rules of a saved run that does not state them, by running it under each candidate.
+"""Infers the rules of a run that was saved without `rules`, by running it under each candidate.
+
+Later corrections need no change here, because they only get a new number.
 
 - A failure file, token or trace gets the values that reproduce its digest. If the code has changed,
   a failure file gets the values that best fit its schedule.
@@ -12,9 +14,9 @@ Wrongly inferring an old rule could make correct code fail (`crash_rules` is har
 
 - A failure file gets such a rule only if that reproduces its digest, or if the violation has merely
   moved to a different source line. A token does not describe its violation, so it also gets such a
-  rule if that makes the same check fail with an exception that passes through a built-in role.
+  rule if an exception then violates the same check; `old_replays` decides what that proves.
 - A pinned example gets one only when needed to apply all its overrides, and never gets the old
-  `default_random`, `timer_rules`, `value_rules` or `override_rules`.
+  `default_random`, `timer_rules`, `value_rules`, `override_rules` or `rules`.
 """
 
 from collections.abc import Iterator
@@ -32,14 +34,22 @@ from paxos_des.cluster.corrected_rules import (
 )
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, fits_schedule
+from paxos_des.compat.old_digests import had_digest
+from paxos_des.compat.old_errors import is_lifted_ban
 from paxos_des.errors import ScenarioError, raise_if_from_outside
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.failures.failure import Failure, is_same_bug, is_saved_run, replay_schedule
+from paxos_des.search.failures.failure import (
+    Failure,
+    is_same_bug,
+    is_same_violation,
+    is_saved_run,
+    replay_schedule,
+)
 from paxos_des.sim.trace import Recording
 from paxos_des.support.text import warn_about_input
 
 _TRIED_TOGETHER = (
-    ("timer_rules", "value_rules"),
+    ("timer_rules", "value_rules", "rules"),
     ("progress_rules",),
     RULES_OF_CHECKS,
     ("override_rules",),
@@ -53,7 +63,8 @@ def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     """
     old = {one.key: one.old for one in unstated_rules(run) if one.is_always_saved}
     scenario = run.scenario.replace(**old) if old else run.scenario
-    older = () if has_made_with else older_rules(run._replace(scenario=scenario))
+    unnumbered = scenario.with_given_keys(scenario.given_keys - {"rules"})
+    older = () if has_made_with else older_rules(run._replace(scenario=unnumbered))
     scenarios = [scenario, *older, *_with_other_groups_asked(scenario)]
     # Most runs are the same by today's rules, which a fix has to meet.
     for keys in _TRIED_TOGETHER:
@@ -88,7 +99,7 @@ def older_rules(run: RunInput) -> Iterator[Scenario]:
             yield (scenario := scenario.replace(**{one.key: one.old}))
 
 
-def unsound_rules(scenario: Scenario, check: str | None = None) -> dict[str, str]:
+def unsound_rules(scenario: Scenario, check: str | None = None) -> dict[str, str | int]:
     """Return the keys for whose old rules correct code may fail a check, or any, each with its
     value for today.
     """
@@ -152,6 +163,9 @@ def scenario_of_digest(scenarios: list[Scenario], saved: Failure) -> Scenario:
             return scenario
     if same := [one.scenario for one in runs if is_saved_run(one, saved)]:
         return same[0]
+    for run in () if saved.message else runs:
+        if had_digest(run, saved.digest):
+            return run.scenario
     # Correct code may fail by an unsound rule, so only the saved violation can select one.
     if same := [one.scenario for one in runs if _has_saved_violation(one, saved)]:
         return same[0]
@@ -178,7 +192,10 @@ def _has_saved_violation(run: Run, saved: Failure) -> bool:
     violation = run.first_violation
     if violation is None or violation.line is None or run.unused_overrides:
         return False
-    if not saved.message:  # a token, whose digest cannot match either: see `old_digests`
-        return run._has_package_calls and violation.check == saved.check
+    if is_lifted_ban(violation) and not is_same_violation(run, saved):
+        return False
+    if not saved.message:  # a token; asking another group could make any protocol raise
+        has_same_groups = run.scenario.clients_ask == saved.scenario.clients_ask
+        return violation.check == saved.check and (has_same_groups or run._has_package_calls)
     has_moved = violation.line != saved.violation.line
     return has_moved and violation.time_us == saved.time_us and is_same_bug(violation, saved)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from paxos_des.checks.check import INVARIANTS, NoErrors
+from paxos_des.checks.check import INVARIANTS, NoErrors, Violation
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.node.runtime.error_details import ErrorDetails, Line
@@ -20,6 +20,16 @@ _EXCEPTION = re.compile(r"(?:[A-Z]\w*)?(?:Error|Exception)(?=: |$)")
 _LIMIT = re.compile(r"RunawayError: .* set (\w+)=\w+")
 _CALL = re.compile(r"(.+), line (\d{1,9}), in (\S+)")
 _CALL_AT_END = re.compile(r"(.*) \(((?:[^()]|\([^()]*\))+, line \d+, in \S+)\)")
+_LIFTED_BAN = re.compile(
+    r"RuntimeError: random\.\w+ gives another result|TypeError: send: expected a dataclass"
+    r"|ValueError: .*: times are in seconds|does not expect messages, got"
+)
+"""These texts can never change, because the digests of old runs cover them."""
+
+
+def is_lifted_ban(violation: Violation | None) -> bool:
+    """Return whether an old rule has refused something that today's rules may allow."""
+    return violation is not None and bool(_LIFTED_BAN.search(violation.message))
 
 
 def details_of_event(event: ErrorEvent) -> ErrorDetails:

@@ -12,11 +12,18 @@ from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.compat.node_patches import create_patched
 from paxos_des.compat.old_choices import NETWORKS, UnreliableDisk
 from paxos_des.compat.old_inboxes import opens_inbox
-from paxos_des.compat.old_timers import RefusedLongTimers, RoundedTime
-from paxos_des.compat.old_values import DeclaredValues
+from paxos_des.compat.old_timers import RefusedLongTimers, RoundedTime, TiedTimeouts
+from paxos_des.compat.old_values import (
+    DeclaredValues,
+    RosterWithAttributes,
+    RuntimeWithAttributes,
+    RuntimeWithFields,
+    TracedAttributes,
+)
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import ClientConfig
+from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.storage import KEPT_WRITES
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.history import LeaderHistory
@@ -38,6 +45,15 @@ def with_rule(kind: type[T], rule: type[T]) -> type[T]:
 @cache
 def _subclass(*bases: type) -> type:
     return type(bases[-1].__name__, bases, {"__slots__": ()})
+
+
+def _with_runtime(machine: type[Machine], rule: type[Runtime]) -> type[Machine]:
+    return with_rule(machine, _machine_for(cast("type", with_rule(machine.runtime_type, rule))))
+
+
+@cache
+def _machine_for(runtime: type) -> type[Machine]:
+    return type("Machine", (Machine,), {"__slots__": (), "runtime_type": runtime})
 
 
 class _OverlappingCrashes(FaultInjector):
@@ -100,11 +116,17 @@ class OldBuilder(Builder):
             self.machine_type = with_rule(self.machine_type, _SameSeeds)
         if scenario.inbox_rules == "v1":
             self.machine_type = with_rule(self.machine_type, _GuessedInboxes)
+        if scenario.rules == 1:  # the older rules below take precedence
+            self.machine_type = with_rule(self.machine_type, TiedTimeouts)
+            self.machine_type = with_rule(self.machine_type, TracedAttributes)
+            self.machine_type = _with_runtime(self.machine_type, RuntimeWithAttributes)
+            self.roster_type = with_rule(self.roster_type, RosterWithAttributes)
         if scenario.timer_rules == "v1":
             self.machine_type = with_rule(self.machine_type, RoundedTime)
-            self.roster_type = RefusedLongTimers
+            self.roster_type = with_rule(self.roster_type, RefusedLongTimers)
         if scenario.value_rules == "v1":
             self.machine_type = with_rule(self.machine_type, DeclaredValues)
+            self.machine_type = _with_runtime(self.machine_type, RuntimeWithFields)
 
     def make_node(
         self, cluster: ClusterParts, clients: ClientConfig, name: NodeId

@@ -1,5 +1,9 @@
 """The class keyword `time_unit`, which says how long one unit of `Node.env` lasts."""
 
+from typing import Any
+
+import numpy as np
+
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.support.time_units import read_time_us
 
@@ -18,3 +22,8 @@ def set_time_unit(kind: type, written: object) -> None:
 
 def time_unit_us(kind: type) -> int:
     return getattr(kind, _ATTRIBUTE, SECOND_US)
+
+
+def widened(delay: Any) -> Any:  # noqa: ANN401 - any kind of number
+    """Return a delay in a type that does not overflow when it is converted to microseconds."""
+    return delay.item() if isinstance(delay, (np.integer, np.float16)) else delay

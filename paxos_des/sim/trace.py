@@ -9,6 +9,7 @@ to make an entry, 185 to encode it in a block (310 alone), 165 to hash it.
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, Literal
@@ -21,7 +22,7 @@ from paxos_des.node import Write
 from paxos_des.node.runtime.error_details import ErrorDetails
 from paxos_des.node.runtime.messages import Message
 from paxos_des.node.values.classes import FunctionsByClass
-from paxos_des.node.values.encoding import encodable, to_json, to_table
+from paxos_des.node.values.encoding import ENCODER, JsonEncoder
 from paxos_des.sim.events import (
     DeliverEvent,
     DurableEvent,
@@ -84,6 +85,8 @@ class Trace:
 
     `recording` works like `record` in `simulate`. If it is `"trace"`, `lines()` returns the events.
     """
+
+    value_encoder: JsonEncoder = ENCODER
 
     def __init__(self, recording: Recording) -> None:
         self.recording = recording
@@ -194,10 +197,8 @@ class Trace:
                 if type(event) is ErrorEvent:
                     bare = without_details(event, self._details)
                     self.block[position] = without_package_calls(bare, self.tracebacks)
-        if self.conversion == "needed":
-            self.block[:] = map(_needed_to_json, self.block)
-        elif self.conversion != "none":
-            self.block[:] = _converted(self.block, _ALL if self.conversion == "all" else _ADDED)
+        if self.conversion != "none":
+            self.block[:] = _converted(self.block, self.conversion, self.value_encoder)
         try:
             lines = self._encoder.encode_lines(self.block)
         except UnicodeEncodeError as error:
@@ -233,34 +234,41 @@ def _write_conversion(kind: type[TraceEvent]) -> str:
     return f"replace(it, {changes})" if changes else "it"
 
 
-_ALL, _ADDED = (
-    FunctionsByClass(
-        _write_conversion, replace=msgspec.structs.replace, to_table=to_table, convert=convert
+@cache
+def _converters(encoder: JsonEncoder, conversion: Conversion) -> FunctionsByClass:
+    return FunctionsByClass(
+        _write_conversion,
+        replace=msgspec.structs.replace,
+        to_table=encoder.to_table,
+        convert=encoder.to_json if conversion == "all" else encoder.encodable,
     )
-    for convert in (to_json, encodable)
-)
 
 
-def _converted(events: list[TraceEvent], convert: FunctionsByClass) -> list[TraceEvent]:
+def _converted(
+    events: list[TraceEvent], conversion: Conversion, encoder: JsonEncoder
+) -> list[TraceEvent]:
     """Convert a block. A message that is sent several times in a row is converted once."""
+    convert = _converters(encoder, conversion)
+    if conversion == "needed":
+        return [convert[type(one)](one) if _needs_json(one, encoder) else one for one in events]
     converted: list[TraceEvent] = []
     message = table = None
     for event in events:
         if type(event) is SendEvent:
             if event.message is not message:
-                message, table = event.message, to_table(event.message)
+                message, table = event.message, encoder.to_table(event.message)
             converted.append(msgspec.structs.replace(event, message=table))
         else:
             converted.append(convert[type(event)](event))
     return converted
 
 
-def _needed_to_json(event: TraceEvent) -> Any:  # noqa: ANN401 - of the same type
+def _needs_json(event: TraceEvent, encoder: JsonEncoder) -> bool:
     for name in _USERS_OWN.intersection(event.__struct_fields__):
         value = getattr(event, name)
-        if encodable(value) is not value:
-            return _ADDED[type(event)](event)
-    return event
+        if encoder.encodable(value) is not value:
+            return True
+    return False
 
 
 _USERS_OWN = frozenset(("message", "what", "key", "value", "result"))

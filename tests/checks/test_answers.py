@@ -301,7 +301,7 @@ def test_a_failure_of_the_old_rule_repeats_its_violation(protocol):
     )  # fmt: skip
     run = simulate(scenario, record_rules="v1", checks=(CHECK,))
     saved = Failure.of(run.scenario, (), CHECK).to_dict()
-    del saved["scenario"]["record_rules"], saved["checksum"]
+    del saved["scenario"]["record_rules"], saved["scenario"]["rules"], saved["checksum"]
     again = Failure.from_dict(saved, "old").replay()
 
     assert again.first_violation.message.endswith("no replica had applied the slot")

@@ -1,6 +1,7 @@
 """A saved run keeps the rules that made it, and a new run has the corrected ones."""
 
 import json
+import re
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -10,9 +11,10 @@ import pytest
 from shell import in_process
 
 from paxos_des import Node, Program, Scenario, simulate
-from paxos_des.cluster.corrected_rules import CORRECTIONS
+from paxos_des.errors import InputError
 from paxos_des.search import Failure, replay_failure, shrink
 from paxos_des.search.failures.tokens import failure_of, token_of
+from paxos_des.sweep import provenance_of, sweep
 
 
 class Written(NamedTuple):
@@ -65,7 +67,7 @@ def code(scenario, **more):
 
 def as_of_version_0_3(failure):
     document = replace(failure, is_edited=None, found={"seed": 0}).to_dict()
-    del document["scenario"]["crash_rules"]
+    del document["scenario"]["crash_rules"], document["scenario"]["rules"]
     return document
 
 
@@ -141,7 +143,7 @@ def test_an_old_trace_is_drawn(tmp_path):
     simulate(OLD, seed=1).trace.save(path)
     first, _, entries = path.read_text(encoding="utf-8").partition("\n")
     header = json.loads(first)
-    del header["scenario"]["crash_rules"], header["made_with"]
+    del header["scenario"]["crash_rules"], header["scenario"]["rules"], header["made_with"]
     path.write_text(f"{json.dumps(header)}\n{entries}", encoding="utf-8")
 
     status, _, told = in_process("show", str(path), "--trust", "--svg", str(tmp_path / "old.svg"))
@@ -149,14 +151,37 @@ def test_an_old_trace_is_drawn(tmp_path):
     assert status == 0, told
 
 
-def test_a_run_that_no_rule_can_change_states_none():
-    failure = Failure.of(Scenario(protocol=ChangesEarly, nodes=1, requests=0, faults=[
-        {"at": "1ms", "crash": "node-0", "duration": "1ms"},
-    ]), (), "agreement")  # fmt: skip
+def test_whatever_is_saved_or_printed_records_only_the_number():
+    run = simulate(NEW.replace(protocol=ChangesEarly), seed=1)
+    failure = Failure.of(run.scenario, (), "agreement")
+    table = sweep({}, "steady", replications=1, horizon="3s", requests=3)
+    scenarios = (
+        failure.to_dict()["scenario"],
+        shrink(failure).failure.original.to_dict()["scenario"],
+        run.trace.header.scenario,
+        provenance_of(table)["scenario"],
+    )
 
-    stated = {one.key for one in CORRECTIONS} & failure.to_dict()["scenario"].keys()
-    assert stated == {"default_random", "timer_rules", "value_rules"}
-    assert "_rules=" not in repr(failure.replay())
+    for keys in scenarios:
+        assert {key: keys[key] for key in keys if key.endswith("rules")} == {"rules": 2}
+    assert "rules" in failure_of(token_of(failure)).scenario.given_keys
+    for code in (repr(run), repr(failure.replay())):
+        assert re.findall(r"\w*rules=\w+", code) == ["rules=2"]
+
+
+@pytest.mark.parametrize("rules", [1, 2])
+def test_a_failure_with_the_number_is_read_without_a_run(rules, monkeypatch):
+    failure = Failure.of(OLD.replace(rules=rules), (), "agreement")
+    document, token = failure.to_dict(), token_of(failure)
+    monkeypatch.delattr("paxos_des.cluster.run.Simulation")
+
+    for loaded in (Failure.from_dict(document, "new"), failure_of(token)):
+        assert (loaded.scenario, loaded.message) == (failure.scenario, failure.message)
+
+
+def test_a_later_number_is_refused():
+    with pytest.raises(InputError, match=r"rules: expected .* 2, got 3"):
+        Scenario(rules=3)
 
 
 def test_what_show_says_of_an_old_file(old, tmp_path, monkeypatch, snapshot):
@@ -216,7 +241,7 @@ def test_only_its_digest_gives_a_file_a_rule_that_correct_code_fails_by():
     ])  # fmt: skip
     old = Failure.of(scenario.replace(power_loss_rules="v1"), (), "no-exceptions")
     document = replace(old, is_edited=None, found={}).to_dict()
-    del document["scenario"]["power_loss_rules"], document["scenario"]["program_rules"]
+    del document["scenario"]["power_loss_rules"], document["scenario"]["rules"]
     document["digest"] = Failure.of(
         old.scenario.replace(program_rules="v1"), (), "no-exceptions"
     ).digest

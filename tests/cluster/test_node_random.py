@@ -14,6 +14,7 @@ import numpy as np
 import pytest
 from hypothesis import find, settings
 from numpy.random import normal
+from scipy import stats
 
 from paxos_des import Node, Scenario, registered, simulate
 from paxos_des.cluster.simulation import Simulation
@@ -21,6 +22,7 @@ from paxos_des.errors import InputError
 from paxos_des.paxos import MULTI_PAXOS, Leader
 from paxos_des.search import explore, fuzz
 from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.events import EmitEvent
 from paxos_des.sim.trace import Trace
 from paxos_des.sweep import sweep
 from paxos_des.testing import runs
@@ -91,8 +93,18 @@ class Racer(Node):
         self.learned(0, random.random() < 0.95)
 
 
-def test_interleaved_simulations_are_independent():
-    scenario, traces = Scenario(protocol=Racer, requests=0), [Trace("digest"), Trace("digest")]
+class SeededRacer(Node):
+    def run(self):
+        np.random.seed(self.random.getrandbits(32))
+        for _ in range(3):
+            yield self.env.timeout(stats.uniform.rvs())
+            self.emit((np.random.randn(), stats.norm.rvs()))
+        self.learned(0, "done")
+
+
+@pytest.mark.parametrize("kind", [Racer, SeededRacer])
+def test_interleaved_simulations_are_independent(kind):
+    scenario, traces = Scenario(protocol=kind, requests=0), [Trace("digest"), Trace("digest")]
     with (
         Simulation(scenario, ChoiceSource(1), traces[0]) as one,
         Simulation(scenario, ChoiceSource(1), traces[1]) as other,
@@ -105,17 +117,70 @@ def test_interleaved_simulations_are_independent():
     assert traces[0].digest() == traces[1].digest()
 
 
-def test_an_invariant_does_not_use_up_the_numbers_of_a_node():
+def test_scipy_and_numpy_continue_one_seeded_sequence():
+    def draw():
+        return stats.expon.rvs(), np.random.randn(), stats.norm.rvs()
+
+    numbers, before = [], global_state()
+    simulate(scenario_that_draws(draw, numbers, lambda: np.random.seed(42)))
+    assert global_state() == before
+    np.random.seed(42)
+    assert numbers[1:] == [draw() for _ in range(3)]
+
+
+def test_a_seeded_run_and_its_observers_keep_their_own_numbers():
+    scenario, numbers = Scenario(protocol=SeededRacer, requests=0), []
+
+    def observe(cluster, _):
+        cluster.trace.observe(EmitEvent, lambda _: numbers.append(np.random.rand()))
+
+    np.random.seed(7)
+    assert simulate(scenario, observe=observe).digest == simulate(scenario).digest
+    assert [*numbers, np.random.rand()] == list(np.random.RandomState(7).rand(10))
+
+
+@pytest.mark.parametrize("draw", [*DRAWS, stats.norm.rvs, lambda: np.random.seed(1)])
+@pytest.mark.parametrize("base", [Racer, SeededRacer])
+@pytest.mark.parametrize("member", ["invariants", "eventually"])
+def test_a_check_does_not_use_up_the_numbers_of_a_node(member, base, draw):
+    def digest(action):
+        numbers = []
+
+        def samples(_nodes, _seen):
+            numbers.append(action())
+
+        kind = type("Watched", (base,), {member: (samples,)})
+        run = simulate(Scenario(protocol=kind, requests=0, liveness_deadline="5s"), seed=1)
+        assert len(numbers) > 1
+        assert run.verdicts["samples"] != "violated"
+        return run.digest
+
+    assert digest(draw) == digest(int)
+
+
+def test_the_numbers_of_an_invariant_are_repeatable_and_its_own():
+    numbers = []
+
     def samples(_):
-        np.random.rand()
+        numbers.append(random.random())
 
-    class Watched(Racer):
-        invariants = (samples,)
+    def others(_):
+        random.random()
 
-    one, other = [
-        simulate(Scenario(protocol=kind, requests=0), seed=1) for kind in (Racer, Watched)
-    ]
-    assert one.digest == other.digest
+    for functions in ((samples,), (others, samples)):
+        simulate(
+            Scenario(protocol=type("Watched", (Racer,), {"invariants": functions}), requests=0)
+        )
+    assert numbers == 2 * list(dict.fromkeys(numbers))
+
+
+def test_recipients_can_be_drawn_lazily():
+    class Gossips(Node):
+        def run(self):
+            self.send((peer for peer in self.peers if random.random() < 1), "hello")
+            self.learned(0, (yield self.receive())[1])
+
+    assert simulate(Scenario(protocol=Gossips, requests=0)).verdict == "ok"
 
 
 def test_the_constructor_of_a_role_may_draw():

@@ -117,7 +117,7 @@ def test_a_failure_that_was_saved_with_rounded_times_keeps_its_digest(tmp_path):
     old, file = run_of(RecordsTime, timer_rules="v1")[0], tmp_path / "old.json"
     old.save(file)
     saved = json.loads(file.read_text())
-    del saved["scenario"]["timer_rules"], saved["checksum"]
+    del saved["scenario"]["timer_rules"], saved["scenario"]["rules"], saved["checksum"]
     file.write_text(json.dumps(saved))
 
     assert old.leader_histories["node-1"][0] == 0.333333

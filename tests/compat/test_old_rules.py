@@ -1,6 +1,7 @@
 """Each key selects its old rule by itself, and no other key selects that rule."""
 
 import pickle
+import random
 from collections import Counter
 from dataclasses import dataclass
 
@@ -196,7 +197,32 @@ def an_override_is_ignored(keys):
     return not run_of(PAXOS | resends | keys, protocol=Overrides).reached.get("override")
 
 
+class Ties(Node):
+    def run(self):
+        later, earlier = self.env.timeout(0.015), self.env.timeout(0.015 - 1e-9)
+        assert earlier in (yield later | earlier)
+        assert not later.processed
+
+
+def timeouts_are_tied(keys):
+    return fails(PEERS | keys, protocol=Ties)
+
+
+def shuffles(nodes):
+    random.shuffle(nodes)
+
+
+class Samples(Node):
+    invariants = (shuffles,)
+
+
+def an_invariant_cannot_draw(keys):
+    return fails(PEERS | keys, protocol=Samples)
+
+
 SYMPTOMS = [
+    ("rules", timeouts_are_tied),
+    ("rules", an_invariant_cannot_draw),
     ("default_random", nodes_draw_the_same_numbers),
     ("inbox_rules", an_early_message_is_an_error),
     ("crash_rules", a_crash_outlasts_its_duration),
@@ -220,6 +246,8 @@ def test_an_old_rule_depends_only_on_its_own_key(key, has_symptom):
     others = {name: value for name, value in OLD.items() if name != key}
     if key == "record_rules":
         del others["role_rules"]  # it replaces the checks that `record_rules` changes
+    if key == "rules":
+        del others["timer_rules"]  # it also ties timeouts
     if key == "override_rules":
         del others["progress_rules"]  # it removes the overridden step
 

@@ -165,7 +165,7 @@ def test_a_failure_is_replayed_with_the_rules_that_it_was_saved_with():
         Failure.of(keeping(go_on, program_rules=one), (), "no-exceptions") for one in ("v1", "v2")
     )
     document = old.to_dict()
-    del document["scenario"]["program_rules"], document["checksum"]
+    del document["scenario"]["program_rules"], document["scenario"]["rules"], document["checksum"]
     assert Failure.from_dict(document, "old").replay().first_violation.time_us == FAILS_US
     assert failure_of(token_of(new, 10_000)).time_us == HORIZON_US
 

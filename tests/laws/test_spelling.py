@@ -335,7 +335,7 @@ def test_a_failure_that_was_saved_without_an_inbox_repeats_its_violation(tmp_pat
     old = Scenario(protocol=spellings.OnlySleeps, inbox_rules="v1")
     Failure.of(old, (), "no-exceptions").save(path := tmp_path / "old.json")
     saved = json.loads(path.read_text())
-    del saved["scenario"]["inbox_rules"]
+    del saved["scenario"]["inbox_rules"], saved["scenario"]["rules"]
     path.write_text(json.dumps(saved))
 
     replayed = replay_failure(Failure.load(path))

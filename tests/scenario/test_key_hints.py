@@ -34,7 +34,7 @@ MEANT = {
 }
 UNRELATED = (
     "read_timeout rpc_timeout op_timeout gc_timeout commit_timeout gc_interval round_duration size "
-    "max_size buffer_size max_rounds threads verbose out rules seed random_seed x"
+    "max_size buffer_size max_rounds threads verbose out my_rules seed random_seed x"
 )
 
 

@@ -89,6 +89,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
 
     unwritten = (
         "nodes",
+        "rules",
         "default_seed",
         "stall_max_us",
         "program_rules",

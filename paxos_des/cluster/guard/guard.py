@@ -83,6 +83,8 @@ class Guard:
         self.signals.__enter__()
         self._forbidden = forbidden_calls(self._cluster.scenario)
         self._forbidden.__enter__()
+        if seeded_numpy := self._cluster.roster.seeded_numpy:
+            seeded_numpy.borrow()
         self._thread = get_ident()
         self._outer = _active.get(self._thread)
         _active[self._thread] = self
@@ -111,6 +113,8 @@ class Guard:
             del _active[self._thread]
         else:
             _active[self._thread] = self._outer
+        if seeded_numpy := self._cluster.roster.seeded_numpy:
+            seeded_numpy.give_back()
         self._forbidden.__exit__(None, None, None)
         finding, self._finding, self._unwinding, self._timer = self._finding, None, None, None
         if finding is None:

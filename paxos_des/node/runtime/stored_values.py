@@ -9,17 +9,19 @@ from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.storage import Storage, StoredLog, StoredMap, Write
 from paxos_des.node.values import copy_of, fields_of, same_value
 from paxos_des.node.values.classes import SCALARS
-from paxos_des.node.values.equality import AS_TRACED, recorded
-from paxos_des.node.values.objects import LAYOUTS, is_plain_class, traced_attributes
+from paxos_des.node.values.equality import TRACED, ValueRecorder
+from paxos_des.node.values.objects import LAYOUTS, is_plain_class
 
 WATCHED_MAX = 100
 """How many stored values are looked at after each event, to see whether they changed in place."""
+_Pairs = set[tuple[int, int]]
 
 
 class WatchedValues(dict[tuple[str, Any], Any]):
     """What was last written, of the stored values that can change in place; by item and key."""
 
     __slots__ = ()
+    recorder: ValueRecorder = TRACED
 
     def copy_write(self, write: Write, storage: Storage) -> Write:
         """Return a write that shares nothing with the node, and watch its values from now on."""
@@ -67,8 +69,8 @@ class WatchedValues(dict[tuple[str, Any], Any]):
                 expected = "changes only through its methods"
                 refuse_failed(error, f"storage[{item!r}]", expected, storage.get(item))
             try:
-                is_same = _has_same_parts(value, written)
-            except RecursionError:  # a cycle
+                is_same = self._has_same_parts(value, written, set())
+            except RecursionError:  # `_is_equal` needs fewer calls for each level
                 is_same = False
             if not is_same and not self._is_equal(value, written):
                 what = f"storage[{item!r}]" + ("" if key is None else f"[{key!r}]")
@@ -79,42 +81,43 @@ class WatchedValues(dict[tuple[str, Any], Any]):
                 refuse(ValueError(message))
 
     def _is_equal(self, value: object, written: object) -> bool:
-        return same_value(recorded(value, AS_TRACED), recorded(written, AS_TRACED))
+        return same_value(self.recorder.record(value), self.recorder.record(written))
 
-
-def _has_same_parts(value: Any, copied: Any) -> bool:  # noqa: PLR0911 - one for each kind of data
-    """Whether a value and its copy still consist of the same constants: a quick proof that they
-    are equal.
-    """
-    kind: Any = type(copied)
-    if not isinstance(value, kind):
-        return False
-    if kind is tuple or kind is list:
-        return len(value) == len(copied) and _are_same(value, copied)
-    if kind is not dict and LAYOUTS[kind].is_open and not _has_same_attributes(value, copied):
-        return False
-    if isinstance(copied, dict):
-        has_same_keys = len(value) == len(copied) and _are_same(value, copied)
-        return has_same_keys and _are_same(value.values(), copied.values())
-    if isinstance(copied, set):
-        return set(map(id, value)) == set(map(id, copied))
-    names, _ = fields_of(kind)
-    if names is None or type(value) is not kind:
-        return value is copied or (is_plain_class(kind) and type(value) is kind)
-    for name in names:
-        part, written = getattr(value, name), getattr(copied, name)
-        if part is not written and not _has_same_parts(part, written):
+    def _has_same_parts(self, value: Any, copied: Any, seen: _Pairs) -> bool:  # noqa: C901, PLR0911 - one for each kind of data
+        """Whether a value and its copy still consist of the same constants: a quick proof that they
+        are equal. The pairs in `seen` need no second look.
+        """
+        kind: Any = type(copied)
+        if not isinstance(value, kind):
             return False
-    return True
+        if (pair := (id(value), id(copied))) in seen:
+            return True
+        seen.add(pair)
+        if kind is tuple or kind is list:
+            return len(value) == len(copied) and self._are_same(value, copied, seen)
+        if kind is not dict and LAYOUTS[kind].is_open:
+            own, written = self.recorder.attributes(value), self.recorder.attributes(copied)
+            if (own or written) and not self._have_same_items(own, written, seen):
+                return False
+        if isinstance(copied, dict):
+            return self._have_same_items(value, copied, seen)
+        if isinstance(copied, set):
+            return set(map(id, value)) == set(map(id, copied))
+        names, _ = fields_of(kind)
+        if names is None or type(value) is not kind:
+            return value is copied or (is_plain_class(kind) and type(value) is kind)
+        for name in names:
+            part, written = getattr(value, name), getattr(copied, name)
+            if part is not written and not self._has_same_parts(part, written, seen):
+                return False
+        return True
 
+    def _have_same_items(self, table: Any, copied: Any, seen: _Pairs) -> bool:
+        has_same_keys = len(table) == len(copied) and self._are_same(table, copied, seen)
+        return has_same_keys and self._are_same(table.values(), copied.values(), seen)
 
-def _has_same_attributes(value: object, copied: object) -> bool:
-    attributes, written = traced_attributes(value), traced_attributes(copied)
-    return not (attributes or written) or _has_same_parts(attributes, written)
-
-
-def _are_same(parts: Iterable[Any], copies: Iterable[Any]) -> bool:
-    for part, copied in zip(parts, copies):  # noqa: B905 - a keyword costs time after each event
-        if part is not copied and not _has_same_parts(part, copied):
-            return False
-    return True
+    def _are_same(self, parts: Iterable[Any], copies: Iterable[Any], seen: _Pairs) -> bool:
+        for part, copied in zip(parts, copies):  # noqa: B905 - a keyword costs time after each event
+            if part is not copied and not self._has_same_parts(part, copied, seen):
+                return False
+        return True

@@ -5,7 +5,9 @@ from typing import Any
 import msgspec
 
 from paxos_des.node.runtime.commands import Slot
-from paxos_des.node.values import copy_of, to_json, value_key
+from paxos_des.node.values import copy_of
+from paxos_des.node.values.encoding import ENCODER
+from paxos_des.node.values.equality import COMPARED, recorded_key
 
 
 class Timer(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
@@ -22,6 +24,7 @@ class TimerNames(dict[Timer | bytes, Any]):
     """
 
     __slots__ = ()
+    recorder, encoder = COMPARED, ENCODER
 
     def timer_of(self, name: object) -> Timer:
         if type(name) is str:
@@ -38,9 +41,9 @@ class TimerNames(dict[Timer | bytes, Any]):
 
     def _timer_of_data(self, name: object) -> Timer:
         kind = f" ({type(name).__name__})".encode()
-        key = value_key(name) + kind
+        key = recorded_key(self.recorder.record(name)) + kind
         if key not in self:
-            short = Timer((msgspec.json.encode(to_json(name)) + kind).decode())
+            short = Timer((msgspec.json.encode(self.encoder.to_json(name)) + kind).decode())
             self[key] = Timer(f"{short.name} {len(self)}") if short in self else short
         timer: Timer = self[key]
         return timer

@@ -13,8 +13,10 @@ import msgspec
 
 from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of
+from paxos_des.node.values.identity import share_identity
 from paxos_des.node.values.object_copies import ObjectCopier, container_base, fill_container
 from paxos_des.node.values.objects import LAYOUTS, is_numpy_scalar, is_printed_class
+from paxos_des.node.values.shared_parts import SHALLOW, DeepValueError
 
 CONSTANT_STRUCTS: set[type] = set()
 """The frozen structs of this package that `IS_CONSTANT` has met. The package puts nothing into
@@ -26,6 +28,8 @@ and examined once. They are kept alive here, so that no other object gets the sa
 _CONSTANTS_MAX = 2**12
 _SEQUENCES = frozenset((list, tuple, set, frozenset))
 _LONG = 64
+_Copies = dict[int, object] | None
+"""The copy of each part of a deep value, by the `id` of the part. None for a shallow value."""
 _LAST_LONG: list[tuple[object, ...]] = [()]
 """The last long tuple that cannot change. The next one is often the same log, with more entries."""
 
@@ -106,7 +110,10 @@ def copy_of(value: Any, where: str = "") -> Any:
     if kind in SCALARS or id(value) in _CONSTANTS or IS_CONSTANT[kind](value):
         return value
     try:
-        return _copy_of_parts(value)
+        try:
+            return _copy_of_parts(value, 1, None)
+        except DeepValueError:  # it may have very many paths to one part
+            return _copy_of_parts(value, 1, {})
     except (_NotSimpleError, RecursionError):  # the latter for a cycle
         pass
     return ObjectCopier(_is_constant).copy(value, where)
@@ -120,11 +127,17 @@ def _is_constant(value: object) -> bool:
     return id(value) in _CONSTANTS or IS_CONSTANT[type(value)](value)
 
 
-def _copy(value: Any) -> Any:
+def _copy(value: Any, depth: int, copies: _Copies) -> Any:
     kind: Any = type(value)
     if kind in SCALARS or id(value) in _CONSTANTS or IS_CONSTANT[kind](value):
         return value
-    return _copy_of_parts(value)
+    if copies is None:
+        if depth >= SHALLOW:
+            raise DeepValueError
+        return _copy_of_parts(value, depth + 1, None)
+    if id(value) not in copies:
+        copies[id(value)] = _copy_of_parts(value, depth, copies)
+    return copies[id(value)]
 
 
 @lru_cache(maxsize=1024)
@@ -135,39 +148,44 @@ def _copied_as(kind: type) -> type | None:
     return getattr(kind, "COPIED_AS", None)
 
 
-def _copy_of_parts(value: Any) -> Any:
+def _copy_of_parts(value: Any, depth: int, copies: _Copies) -> Any:
     kind: Any = type(value)
     kind = _copied_as(kind) or kind
     if kind is dict:
         if _are_constant(value.values()) and _are_constant(value):
             return dict(value)
-        return {_copy(key): _copy(part) for key, part in value.items()}
+        return {
+            _copy(key, depth, copies): _copy(part, depth, copies) for key, part in value.items()
+        }
     if kind in _SEQUENCES:
-        return kind([part if type(part) in SCALARS else _copy(part) for part in value])
+        return kind(
+            [part if type(part) in SCALARS else _copy(part, depth, copies) for part in value]
+        )
     layout = LAYOUTS[kind]
     if layout.slots or (layout.has_dict and not layout.declared.issuperset(value.__dict__)):
         raise _NotSimpleError
     names, _ = fields_of(kind)
     if names is not None:
-        return _copy_of_object(value, names)
+        return _copy_of_object(value, names, depth, copies)
     base = container_base(kind)
     if base is None:
         raise _NotSimpleError
     copied = base.__new__(kind)
-    fill_container(copied, value, base, lambda part, _: _copy(part), "")
+    fill_container(copied, value, base, lambda part, _: _copy(part, depth, copies), "")
     return copied
 
 
-def _copy_of_object(value: Any, names: tuple[str, ...]) -> Any:
+def _copy_of_object(value: Any, names: tuple[str, ...], depth: int, copies: _Copies) -> Any:
     parts = []
     for name in names:
         part = getattr(value, name)
-        parts.append(part if type(part) in SCALARS else _copy(part))
+        parts.append(part if type(part) in SCALARS else _copy(part, depth, copies))
     kind: Any = type(value)
     if isinstance(value, tuple):
         return kind._make(parts)
     is_struct = isinstance(value, msgspec.Struct)
     copied = copy(value) if is_struct else object.__new__(kind)
+    share_identity(value, copied)
     set_field = msgspec.structs.force_setattr if is_struct else object.__setattr__
     for name, part in zip(names, parts):  # noqa: B905 - a keyword costs time for each message
         set_field(copied, name, part)

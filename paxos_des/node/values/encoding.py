@@ -3,8 +3,10 @@
 # ruff: noqa: ANN401 - data of any protocol
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from enum import Enum
+from itertools import repeat
+from math import inf
 from typing import Any
 
 import msgspec
@@ -19,7 +21,14 @@ from paxos_des.node.values.classes import (
     fields_of,
 )
 from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT, sets_only_fields
-from paxos_des.node.values.equality import ANY_OBJECT, CONTENT, Outer, back_reference, recorded
+from paxos_des.node.values.equality import (
+    ANY_OBJECT,
+    CONTENT,
+    TRACED,
+    Outer,
+    back_reference,
+    recorded,
+)
 from paxos_des.node.values.objects import (
     LAYOUTS,
     built_in_scalar,
@@ -29,6 +38,7 @@ from paxos_des.node.values.objects import (
     traced_attributes,
 )
 from paxos_des.node.values.parcels import Parcel
+from paxos_des.node.values.shared_parts import SHALLOW, DeepValueError
 
 _LONG = 4
 """The elements of a shorter sequence are often made for one message, and not worth keeping."""
@@ -37,112 +47,154 @@ _LOWEST, _HIGHEST = INTEGERS[0], INTEGERS[-1]  # `in` would divide
 _TEXTS = SIMPLE - {int}
 
 
-def to_json(value: Any, outer: Outer = ()) -> Any:  # noqa: C901, PLR0911 - one for each kind of data
-    """Return data as JSON has it. The order of a set is that of its elements' JSON; a dict whose
-    keys are not all texts becomes a list of pairs; a huge integer becomes a text.
+class JsonEncoder:
+    """Converts data for a trace. `attributes` returns the undeclared attributes to include. A value
+    that is nested more deeply than `depth_max` may get the form of `shared_parts`.
     """
-    kind: Any = type(value)
-    if kind in SCALARS:
-        return (
-            value if kind is not int or _LOWEST <= value <= _HIGHEST else call_for_user(str, value)
+
+    def __init__(self, attributes: Callable[[Any], dict[str, Any]], depth_max: float) -> None:
+        self._attributes, self._depth_max = attributes, depth_max
+        self._unlimited = self if depth_max == inf else JsonEncoder(attributes, inf)
+        self._tables = FunctionsByClass(
+            _write_table,
+            texts=_TEXTS,
+            to_json=_EncodedElements(self.to_json).to_json,
+            has_json=self.has_json,
+            layouts=LAYOUTS,
+            of_object=self._table_of_object,
         )
-    if kind is tuple:  # the most common case; subclasses follow
-        return _items_to_json(value, outer)
-    if outer and id(value) in outer:
-        return back_reference(value, outer)
-    if kind is dict:
-        return _dict_to_json(value, (id(value), *outer))
-    names, _ = fields_of(kind)
-    if names is not None and isinstance(value, msgspec.Struct) and _has_json(value):
-        return value  # it has a form of its own
-    outer = (id(value), *outer)
-    table = {}
-    if names is not None:
-        for name in names:
-            part = getattr(value, name)
-            table[name] = part if type(part) in _TEXTS else to_json(part, outer)
-    elif kind is list:
-        return _items_to_json(value, outer)
-    elif not is_plain_class(kind):
-        table[CONTENT] = _content_to_json(value, outer)
-        if not traced_attributes(value):
-            return table[CONTENT]
-    if LAYOUTS[kind].is_open:
-        for name, part in traced_attributes(value).items():
-            table[name] = to_json(part, outer)
-    return table
+
+    def to_json(self, value: Any, outer: Outer = ()) -> Any:
+        """Return data as JSON has it. The order of a set is that of its elements' JSON; a dict
+        whose keys are not all texts becomes a list of pairs; a huge integer becomes a text.
+        """
+        try:
+            return self._convert(value, outer)
+        except DeepValueError:
+            pass
+        return TRACED.compact_form(value) or self._unlimited._convert(value, outer)
+
+    def to_table(self, value: object) -> Any:
+        """Return a message or an event as JSON that begins with its type. Parts of it may be
+        encoded already, so it is only good for an encoder.
+        """
+        return self._tables[type(value)](value)
+
+    def encodable(self, value: Any) -> Any:
+        """Return a value that msgspec encodes alike in every process: itself, if possible."""
+        return value if type(value) in SCALARS or self.has_json(value) else self.to_json(value)
+
+    def has_json(self, value: Any) -> bool:
+        try:
+            return self._has_json(value, 0)
+        except DeepValueError:
+            pass
+        return not TRACED.compact_form(value) and self._unlimited._has_json(value, 0)
+
+    def _convert(self, value: Any, outer: Outer) -> Any:  # noqa: C901, PLR0911, PLR0912 - one for each kind of data
+        kind: Any = type(value)
+        if kind in SCALARS:
+            is_plain = kind is not int or _LOWEST <= value <= _HIGHEST
+            return value if is_plain else call_for_user(str, value)
+        if len(outer) >= self._depth_max:
+            raise DeepValueError
+        if kind is tuple:  # the most common case; subclasses follow
+            return self._convert_items(value, (0, *outer))
+        if outer and id(value) in outer:
+            return back_reference(value, outer)
+        if kind is dict:
+            return self._convert_dict(value, (id(value), *outer))
+        names, _ = fields_of(kind)
+        if names is not None and isinstance(value, msgspec.Struct) and self._has_json(value, 0):
+            return value  # it has a form of its own
+        outer = (id(value), *outer)
+        table = {}
+        if names is not None:
+            for name in names:
+                part = getattr(value, name)
+                table[name] = part if type(part) in _TEXTS else self._convert(part, outer)
+        elif kind is list:
+            return self._convert_items(value, outer)
+        elif not is_plain_class(kind):
+            table[CONTENT] = self._convert_content(value, outer)
+            if not self._attributes(value):
+                return table[CONTENT]
+        if LAYOUTS[kind].is_open:
+            for name, part in self._attributes(value).items():
+                table[name] = self._convert(part, outer)
+        return table
+
+    def _convert_items(self, items: Iterable[Any], outer: Outer) -> list[Any]:
+        converted = []
+        for part in items:
+            is_plain = type(part) in _TEXTS or (type(part) is int and _LOWEST <= part <= _HIGHEST)
+            converted.append(part if is_plain else self._convert(part, outer))
+        return converted
+
+    def _convert_dict(self, value: dict[Any, Any], outer: Outer) -> Any:
+        table = {}
+        for key, part in value.items():
+            if type(key) is not str:
+                return [self._convert_items(item, outer) for item in value.items()]
+            table[key] = part if type(part) in _TEXTS else self._convert(part, outer)
+        return table
+
+    def _convert_content(self, value: Any, outer: Outer) -> Any:
+        """Convert a value of a built-in class or of its subclass, without the attributes."""
+        if isinstance(value, (list, tuple, deque)):
+            return self._convert_items(value, outer)
+        if isinstance(value, dict):
+            return self._convert_dict(value, outer)
+        if isinstance(value, (set, frozenset)):
+            return sorted(self._convert_items(value, outer), key=msgspec.json.encode)
+        if isinstance(value, Enum):
+            return value if self.has_json(value) else value.name
+        scalar = built_in_scalar(value)
+        return recorded(value, ANY_OBJECT) if scalar is None else self._convert(scalar, ())
+
+    def _has_json(self, value: Any, depth: int) -> bool:  # noqa: C901 - one for each kind of data
+        kind: Any = type(value)
+        if kind in SCALARS or kind in CONSTANT_STRUCTS:
+            return True
+        if isinstance(value, msgspec.Struct) and is_of_package(kind):
+            return True
+        if depth >= self._depth_max:
+            raise DeepValueError
+        parts: Iterable[object]
+        if kind is tuple or kind is list:
+            parts = value
+        elif isinstance(value, Enum):
+            parts = (value.value,)
+        elif LAYOUTS[kind].is_open and self._attributes(value):
+            return False
+        elif isinstance(value, (list, tuple)):
+            parts = value
+        elif isinstance(value, dict) and all(type(key) in (str, int) for key in value):
+            parts = value.values()
+        elif (names := fields_of(kind)[0]) is not None and not isinstance(value, Parcel):
+            parts = [getattr(value, name) for name in names]
+        else:
+            return False
+        try:
+            return all(map(self._has_json, parts, repeat(depth + 1)))
+        except RecursionError:  # a cycle
+            return False
+
+    def _table_of_object(self, value: object) -> dict[str, Any]:
+        table, outer = {"type": type(value).__name__}, (id(value),)
+        for name, part in message_fields(value, self._attributes).items():
+            table[name] = self.to_json(part, outer)
+        return table
 
 
-def _items_to_json(items: Iterable[Any], outer: Outer) -> list[Any]:
-    return [
-        part
-        if type(part) in _TEXTS or (type(part) is int and _LOWEST <= part <= _HIGHEST)
-        else to_json(part, outer)
-        for part in items
-    ]
-
-
-def _dict_to_json(value: dict[Any, Any], outer: Outer) -> Any:
-    table = {}
-    for key, part in value.items():
-        if type(key) is not str:
-            return [_items_to_json(item, outer) for item in value.items()]
-        table[key] = part if type(part) in _TEXTS else to_json(part, outer)
-    return table
-
-
-def _content_to_json(value: Any, outer: Outer) -> Any:
-    """Convert a value of a built-in class or of its subclass, without the attributes."""
-    if isinstance(value, (list, tuple, deque)):
-        return _items_to_json(value, outer)
-    if isinstance(value, dict):
-        return _dict_to_json(value, outer)
-    if isinstance(value, (set, frozenset)):
-        return sorted([to_json(part, outer) for part in value], key=msgspec.json.encode)
-    if isinstance(value, Enum):
-        return value if _has_json(value) else value.name
-    scalar = built_in_scalar(value)
-    return recorded(value, ANY_OBJECT) if scalar is None else to_json(scalar)
-
-
-def encodable(value: Any) -> Any:
-    """Return a value that msgspec encodes alike in every process: itself, if possible."""
-    return value if type(value) in SCALARS or _has_json(value) else to_json(value)
-
-
-def _has_json(value: Any) -> bool:
-    kind: Any = type(value)
-    if kind in SCALARS or kind in CONSTANT_STRUCTS:
-        return True
-    if isinstance(value, msgspec.Struct) and is_of_package(kind):
-        return True
-    parts: Iterable[object]
-    if kind is tuple or kind is list:
-        parts = value
-    elif isinstance(value, Enum):
-        parts = (value.value,)
-    elif LAYOUTS[kind].is_open and traced_attributes(value):
-        return False
-    elif isinstance(value, (list, tuple)):
-        parts = value
-    elif isinstance(value, dict) and all(type(key) in (str, int) for key in value):
-        parts = value.values()
-    elif (names := fields_of(kind)[0]) is not None and not isinstance(value, Parcel):
-        parts = [getattr(value, name) for name in names]
-    else:
-        return False
-    try:
-        return all(map(_has_json, parts))
-    except RecursionError:  # a cycle
-        return False
-
-
-def message_fields(message: object) -> dict[str, Any]:
+def message_fields(
+    message: object, attributes: Callable[[Any], dict[str, Any]] = traced_attributes
+) -> dict[str, Any]:
     """Return the parts of a message, under the names that they have in a trace."""
     if isinstance(message, Parcel):
         fields = message.fields()
     else:
-        fields = declared_fields(message) | traced_attributes(message)
+        fields = declared_fields(message) | attributes(message)
     if "type" not in fields:
         return fields
     free_name = _free_name("type")
@@ -190,31 +242,25 @@ def _write_identity(kind: Any) -> str:
     )
 
 
-def to_table(value: object) -> Any:
-    """Return a message or an event as JSON that begins with its type. Parts of it may be encoded
-    already, so it is only good for an encoder.
-    """
-    return _TABLES[type(value)](value)
-
-
 class _EncodedElements:
     """The JSON of elements that cannot change: an entry of a log is sent many times, and encoded
     once. They are known by `id`, since equal values such as 1 and True may have different JSON.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, convert: Callable[[Any], Any]) -> None:
+        self._convert = convert
         # An element is kept alive beside its JSON, so that no other object gets the same `id`.
         self._known: dict[int, tuple[msgspec.Raw, object]] = {}
         self._bytes = 0
 
     def to_json(self, value: Any) -> Any:
         if type(value) is not tuple and type(value) is not list:
-            return to_json(value)
+            return self._convert(value)
         if len(value) >= _LONG and type(value[-1]) not in SCALARS:
             return self._of_elements(value)
         for one in value:
             if type(one) not in _TEXTS and not (type(one) is int and _LOWEST <= one <= _HIGHEST):
-                return list(map(to_json, value))
+                return list(map(self._convert, value))
         return value
 
     def _of_elements(self, elements: Iterable[object]) -> list[Any]:
@@ -223,21 +269,14 @@ class _EncodedElements:
 
     def _add(self, element: object) -> Any:
         if not IS_CONSTANT[type(element)](element):
-            return to_json(element)
+            return self._convert(element)
         if self._bytes > _KEPT_BYTES_MAX:
             self._known.clear()
             self._bytes = 0
-        encoded = msgspec.Raw(msgspec.json.encode(to_json(element)))
+        encoded = msgspec.Raw(msgspec.json.encode(self._convert(element)))
         self._known[id(element)] = encoded, element
         self._bytes += len(encoded) + 64  # or short elements could be millions
         return encoded
-
-
-def _table_of_object(value: object) -> dict[str, Any]:
-    table, outer = {"type": type(value).__name__}, (id(value),)
-    for name, part in message_fields(value).items():
-        table[name] = to_json(part, outer)
-    return table
 
 
 def _write_table(kind: Any) -> str:
@@ -264,18 +303,12 @@ def _free_name(field: str) -> str:
     return "type_" if field == "type" else field
 
 
+ENCODER = JsonEncoder(traced_attributes, SHALLOW)
+to_json, to_table, encodable = ENCODER.to_json, ENCODER.to_table, ENCODER.encodable
 _IDENTITIES = FunctionsByClass(
     _write_identity,
     simple=SIMPLE,
     to_json=to_json,
     encodable=encodable,
     of_object=_identity_of_object,
-)
-_TABLES = FunctionsByClass(
-    _write_table,
-    texts=_TEXTS,
-    to_json=_EncodedElements().to_json,
-    has_json=_has_json,
-    layouts=LAYOUTS,
-    of_object=_table_of_object,
 )

@@ -86,6 +86,7 @@ class ObjectCopier:
         if id(value) not in self._copies:  # a cycle through a tuple has already copied the tuple
             self._copies[id(value)] = copied
             self._originals.append(value)
+            share_identity(value, copied)
             self._copy_attributes(value, copied, where)
             if base:
                 fill_container(copied, value, base, self.copy, where)
@@ -95,9 +96,7 @@ class ObjectCopier:
         """Return a new object with only the immutable content, or None if the value isn't data."""
         if is_plain_class(kind):
             base: Any = SimpleNamespace if issubclass(kind, SimpleNamespace) else object
-            copied = base.__new__(kind)
-            share_identity(value, copied)
-            return copied
+            return base.__new__(kind)
         names = fields_of(kind)[0]
         base = next((base for base in IMMUTABLE_BASES if issubclass(kind, base)), None)
         if base in (tuple, frozenset):

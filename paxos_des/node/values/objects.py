@@ -8,7 +8,9 @@ Such a value consists of attributes and, if its class extends a built-in one, of
 import re
 import sys
 from collections import OrderedDict, deque
+from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cached_property, lru_cache
 from pathlib import Path
@@ -19,7 +21,7 @@ from simpy import Environment, Event
 from simpy.resources.base import BaseResource
 
 from paxos_des.names import is_of_package
-from paxos_des.node.values.classes import fields_of
+from paxos_des.node.values.classes import SCALARS, fields_of
 
 CONTAINERS = (OrderedDict, dict, list, set, deque)
 IMMUTABLE_BASES = (tuple, frozenset, str, int, float, bytes)
@@ -110,6 +112,8 @@ class Layout:
             for base in reversed(kind.__mro__):
                 self._add_members(base)
         self.is_open = self.has_dict or bool(self.slots)
+        self.is_defined_by_fields = _has_generated_init(kind)
+        self.cache_fields = _cache_fields(kind) if self.is_defined_by_fields else {}
 
     def _add_members(self, base: type) -> None:
         is_ours = is_of_package(base) or "COPY_BASE" in vars(base)
@@ -138,6 +142,24 @@ class Layout:
             value.__dict__[name] = part
 
 
+def _has_generated_init(kind: Any) -> bool:
+    """Return whether `dataclass` has written a class's `__init__`, in a function of this name."""
+    code = getattr(kind.__init__, "__code__", None)
+    return is_dataclass(kind) and code is not None and code.co_qualname.startswith("__create_fn__.")
+
+
+def _cache_fields(kind: Any) -> dict[str, object]:
+    """Return the defaults of fields such as `_hash = field(default=None, compare=False)`. A public
+    argument counts even with `compare=False`, which is how a heap entry carries its payload.
+    """
+    defaults = {}
+    for field in fields(kind):
+        is_argument = field.init and not field.name.startswith("_")
+        if type(field.default) in SCALARS and not (field.compare or is_argument):
+            defaults[field.name] = field.default
+    return defaults
+
+
 class _Layouts(dict[type, Layout]):
     def __missing__(self, kind: type) -> Layout:
         layout = self[kind] = Layout(kind)
@@ -163,17 +185,40 @@ def undeclared_attributes(value: object) -> dict[str, Any]:
     }
 
 
-def traced_attributes(value: object) -> dict[str, Any]:
-    """Return the undeclared attributes that count in a message or a stored value.
+def compared_attributes(value: object) -> dict[str, Any]:
+    """Return the undeclared attributes that count in a learned value or a result."""
+    return {} if LAYOUTS[type(value)].is_defined_by_fields else undeclared_attributes(value)
 
-    If a value has declared fields or built-in content, its private attributes are usually caches,
-    which change on reading or differ between processes. They are omitted, so they may also change
-    in storage. Learned values and results do include them.
+
+def traced_attributes(value: object) -> dict[str, Any]:
+    """Return the undeclared attributes that count in a message or a stored value."""
+    attributes = compared_attributes(value)
+    return attributes and without_caches(value, attributes)
+
+
+def without_caches(value: object, attributes: dict[str, Any]) -> dict[str, Any]:
+    """Omit the private attributes of a value that has declared fields or built-in content. They are
+    usually caches, which change on reading or differ between processes.
     """
-    attributes = undeclared_attributes(value)
-    if attributes and LAYOUTS[type(value)].has_content:
+    if LAYOUTS[type(value)].has_content:
         return {name: part for name, part in attributes.items() if not name.startswith("_")}
     return attributes
+
+
+def is_deep(value: Any, depth: int) -> bool:
+    """Return whether items and declared fields are nested more than `depth` levels deep."""
+    kind: Any = type(value)
+    parts: Iterable[object] = ()
+    if isinstance(value, (tuple, list, set, frozenset, deque)):
+        parts = value
+    elif isinstance(value, dict):
+        parts = value.values()
+    elif names := fields_of(kind)[0]:
+        parts = [getattr(value, name, None) for name in names]
+    for part in parts:
+        if type(part) not in SCALARS and (depth <= 1 or is_deep(part, depth - 1)):
+            return True
+    return False
 
 
 def declared_fields(value: object) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 # ruff: noqa: ANN401 - data of any protocol
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Context, Decimal
@@ -53,15 +53,24 @@ _PARSERS: dict[str, Callable[[str], object]] = {
 }  # fmt: skip
 
 
-def restored(value: Any, reader: object) -> Any:
+def restored(value: Any, reader: object, shared: Sequence[object] = ()) -> Any:  # noqa: PLR0911 - one for each form
     """Return new data that equals what was recorded, with tuples for lists and frozen sets for
-    sets. `reader` is the function that gets it. What has no known class stays a dict.
+    sets. `reader` is the function that gets it. What has no known class stays a dict. `shared`
+    holds the restored parts of a value in the form of `shared_parts`.
     """
     if isinstance(value, (list, tuple)):
-        return _Items(restored(part, reader) for part in value)
+        return _Items(restored(part, reader, shared) for part in value)
     if not isinstance(value, dict):
         return value
-    table = {key: restored(part, reader) for key, part in value.items()}
+    match value:
+        case {"$type": "$part", "number": int(number)} if 0 <= number < len(shared):
+            return shared[number]
+        case {"$type": "$shared", "value": whole, "parts": list(parts)}:
+            known: list[object] = []
+            for part in parts:  # each refers only to earlier ones
+                known.append(restored(part, reader, known))
+            return restored(whole, reader, known)
+    table = {key: restored(part, reader, shared) for key, part in value.items()}
     with suppress(TypeError, ValueError, KeyError, ArithmeticError):  # a file may hold anything
         match table:
             case {"$type": "set" | "dict" as name, "items": items}:

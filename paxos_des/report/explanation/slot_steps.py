@@ -26,6 +26,10 @@ class Placement(NamedTuple):
     value: bytes
 
 
+_WRAPPERS_MAX = 2
+"""Objects nested more deeply are a message's payload, which may be a long chain."""
+
+
 class _Record(NamedTuple):
     """A message, or a message that it wraps, with the `value_key` of each field."""
 
@@ -91,7 +95,7 @@ def _key_of_slot(slot: object) -> bytes:
 
 def _records_in(message: object, outer: tuple[int, ...] = ()) -> Iterator[_Record]:
     record = opened(message)
-    if type(record) is ObjectCopy and id(message) not in outer:
+    if type(record) is ObjectCopy and id(message) not in outer and len(outer) <= _WRAPPERS_MAX:
         keys = {name: value_key(recorded(one, ANY_OBJECT)) for name, one in record.fields.items()}
         yield _Record(f"{record.name}({', '.join(keys)})", keys)
         for value in record.fields.values():

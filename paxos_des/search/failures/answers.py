@@ -16,9 +16,9 @@ from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.script_rules import possible_takers
-from paxos_des.search.failures.failure import NO_ANSWER, Failure
+from paxos_des.search.failures.failure import BEFORE_SHRINKING, NO_ANSWER, Failure
 from paxos_des.search.failures.fairness import calm_scenario
-from paxos_des.search.failures.similar_runs import OtherBugs
+from paxos_des.search.failures.similar_runs import OtherBugs, scenario_as_found
 
 SEEDS = 3
 """An answer has to come in one of so many runs."""
@@ -61,9 +61,12 @@ def calm_runs(failure: Failure, others: OtherBugs | None, *checks: str) -> Itera
 
 
 def _calm_scenario_of(failure: Failure) -> Scenario:
-    found = (failure.original or failure).scenario
-    # Only with an original is it known that the check could judge beside the failed nodes.
-    return calm_scenario(found, heals=failure.original is not None).replace(
+    found = scenario_as_found(failure)
+    is_known = failure.original is not None or BEFORE_SHRINKING in failure.found
+    if not is_known and found.to_dict().get("max_slots") == 1:  # shrinking may have set this limit
+        found = found.replace(max_slots="unbounded")
+    # Only from before shrinking is it known that the check could judge beside the failed nodes.
+    return calm_scenario(found, heals=is_known).replace(
         requests=min(found.requests, REQUESTS_PER_CLIENT * found.clients),
         drop=0,
         liveness_deadline=None,

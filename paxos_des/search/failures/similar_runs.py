@@ -15,7 +15,13 @@ from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run
 from paxos_des.errors import FailureError, ScenarioError
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.failures.failure import BEFORE_VARYING, Failure, checks_for_fix, is_same_bug
+from paxos_des.search.failures.failure import (
+    BEFORE_SHRINKING,
+    BEFORE_VARYING,
+    Failure,
+    checks_for_fix,
+    is_same_bug,
+)
 from paxos_des.search.failures.possible_runs import is_possible
 from paxos_des.search.failures.saved_scenario import with_saved_keys
 from paxos_des.sim.choices import Choice, Random, canonical_json
@@ -60,14 +66,21 @@ def as_searched(failure: Failure) -> Failure:
     """Return a failure without overrides, in the scenario that the user gave to the search. Its
     similar runs are the runs of the first seeds.
     """
-    found = failure.original or failure
-    scenario, keys = found.scenario, failure.found.get(BEFORE_VARYING)
-    if isinstance(keys, dict):
-        with suppress(
-            FailureError, ScenarioError
-        ):  # it is too large for a replay, or does not fit `--set`
-            scenario = with_saved_keys(scenario, keys, BEFORE_VARYING)
-    return replace(found, scenario=scenario, schedule=())
+    scenario = _with_noted_keys(scenario_as_found(failure), failure, BEFORE_VARYING)
+    return replace(failure.original or failure, scenario=scenario, schedule=())
+
+
+def scenario_as_found(failure: Failure) -> Scenario:
+    """Return the scenario from before shrinking, as far as a failure records it."""
+    return _with_noted_keys((failure.original or failure).scenario, failure, BEFORE_SHRINKING)
+
+
+def _with_noted_keys(scenario: Scenario, failure: Failure, note: str) -> Scenario:
+    if isinstance(keys := failure.found.get(note), dict):
+        # It may be too large for a replay, or may not fit `--set`.
+        with suppress(FailureError, ScenarioError):
+            return with_saved_keys(scenario, keys, note)
+    return scenario
 
 
 class OtherBugs:

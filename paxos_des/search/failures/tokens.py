@@ -1,7 +1,8 @@
 """A failure as one word, which can be pasted into a chat: `px1-…`.
 
-It holds the scenario, the check, the schedule and the digest of a failure, in compressed form. The
-dictionary of the compression must never change: no token could be read any more.
+It holds a failure in compressed form, without the causal core, the unshrunk schedule and the
+versions of the code. If it would be too long, it also omits how the search went, and then the
+violation.
 
 The compression dictionary, `px1-dictionary.json`, never changes, so old tokens stay readable.
 
@@ -10,7 +11,7 @@ Tokens for sharing are at most 700 characters; tokens in printed commands can be
 
 import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -20,7 +21,18 @@ from paxos_des.checks.check import details_in
 from paxos_des.errors import FailureError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import with_code
-from paxos_des.search.failures.failure import NOTES, Failure
+from paxos_des.search.failures.failure import (
+    BEFORE_SHRINKING,
+    BEFORE_VARYING,
+    DEFAULT_SEARCH,
+    NOTES,
+    PROGRESS,
+    SCHEDULES_BEFORE,
+    Failure,
+    is_same_bug,
+)
+from paxos_des.search.failures.similar_runs import scenario_as_found
+from paxos_des.support.first_release import compat
 from paxos_des.support.shell_words import is_windows
 
 PREFIX = "px1-"
@@ -31,6 +43,9 @@ ARGUMENT_MAX = 7_500 if is_windows() else 100_000
 A whole line of cmd.exe has at most 8,191.
 """
 _BYTES_MAX = 1_000_000
+_OF_STRATEGY = "seed", "strategy", DEFAULT_SEARCH
+_OF_SEARCH = *_OF_STRATEGY, BEFORE_VARYING, BEFORE_SHRINKING, PROGRESS, SCHEDULES_BEFORE
+"""The keys of `found` with which `replay` searches as it does with the failure file."""
 
 
 def is_token(name: object) -> bool:
@@ -39,24 +54,44 @@ def is_token(name: object) -> bool:
 
 def token_of(failure: Failure, length_max: int | None = None) -> str | None:
     """Return the token of a failure; None if it would be too long."""
-    notes = {key: note for key, note in failure.found.items() if key in NOTES}
-    bare = replace(failure, message="", time_us=0, found=notes, core=None, original=None)
-    document = replace(bare, is_edited=None).to_dict(has_words=False)  # nobody edits a token
-    document["violation"].pop("details", None)
+    for form in _shorter_forms(failure):
+        token = _encoded(form)
+        if len(token) <= (length_max or TOKEN_MAX):
+            return token
+    return None
+
+
+def _shorter_forms(failure: Failure) -> Iterator[Failure]:
+    """Yield what a token can hold of a failure, the most complete form first."""
+    found = dict(failure.found)
+    if failure.original is not None:
+        before, after = scenario_as_found(failure).to_full_dict(), failure.scenario.to_full_dict()
+        found[BEFORE_SHRINKING] = {key: one for key, one in before.items() if one != after.get(key)}
+    form = replace(failure, core=None, original=None, is_edited=None)  # nobody edits a token
+    if failure._is_assumed:
+        form = replace(form, message="", time_us=0, _details=None)
+    for kept in (_OF_SEARCH, _OF_STRATEGY, ()):
+        form = replace(form, found={key: found[key] for key in found if key in (*NOTES, *kept)})
+        yield form
+    yield replace(form, message="", time_us=0)
+    yield replace(form, message="", time_us=0, _details=None)
+
+
+def _encoded(failure: Failure) -> str:
+    document = failure.to_dict(has_words=False)
     for override in document["schedule"]:
         del override["says"]
     _remove_new_defaults(document["scenario"])
     document["digest"] = bytes.fromhex(failure.digest)  # half as long
     compressor = zlib.compressobj(9, zdict=_dictionary())
     compressed = compressor.compress(msgspec.msgpack.encode(document)) + compressor.flush()
-    token = PREFIX + urlsafe_b64encode(compressed).decode().rstrip("=")
-    return token if len(token) <= (length_max or TOKEN_MAX) else None
+    return PREFIX + urlsafe_b64encode(compressed).decode().rstrip("=")
 
 
 def _remove_new_defaults(keys: dict[str, object]) -> None:
     """Remove keys that the dictionary cannot shorten, if their absence means the same."""
     known, defaults = msgspec.msgpack.decode(_dictionary())[0], Scenario().to_dict()
-    for key in defaults.keys() - known.keys() - {"default_random"}:  # see `corrected_rules`
+    for key in defaults.keys() - known.keys():
         if key in keys and keys[key] == defaults[key]:
             del keys[key]
 
@@ -80,14 +115,19 @@ def failure_of(
         )
         raise FailureError(message) from None
     failure = Failure.from_dict(with_code(document, code or {}), f"{PREFIX}…", trust=trust)
-    violation = failure.replay("nothing").first_violation
-    if violation is None:
+    if failure.message:
         return failure
+    run = failure.replay()
+    violation = run.first_violation
+    if violation is None or not (failure._details is None or is_same_bug(violation, failure)):
+        return failure
+    is_saved = run.digest == failure.digest or compat("old_digests").had_digest(run, failure.digest)
     return replace(
         failure,
         message=violation.message,
         time_us=violation.time_us,
         _details=details_in(violation),
+        _is_assumed=not is_saved,
     )
 
 

@@ -32,7 +32,7 @@ def test_a_failure_that_was_saved_when_all_nodes_drew_the_same_still_replays():
     assert simulate(scenario, schedule=[]).first_violation is None
     failure = Failure.of(scenario.replace(default_random="same"), (), "no-exceptions")
     document = failure.to_dict()
-    del document["scenario"]["default_random"]
+    del document["scenario"]["default_random"], document["scenario"]["rules"]
     assert Failure.from_dict(document, "file").replay().digest == failure.digest
 
 

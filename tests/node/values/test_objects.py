@@ -59,6 +59,11 @@ class Stamped:
         object.__setattr__(self, "part", part)
 
 
+@dataclass(eq=False)
+class Unequal:
+    part: object
+
+
 class Attributes(dict):
     def __init__(self, part):
         super().__init__(item=part)
@@ -148,7 +153,7 @@ def test_reading_a_cached_property_does_not_change_a_value():
     assert same_value(read, Lazy(1))
 
 
-@pytest.mark.parametrize("kind", [Plain, Slotted])
+@pytest.mark.parametrize("kind", [Plain, Slotted, Unequal, lambda part: Unequal(Plain(part))])
 def test_python_takes_the_copies_of_an_object_for_that_object(kind):
     original = kind(1)
     votes, copied = {original: 2}, copy_of(copy_of(original))
