@@ -18,6 +18,7 @@ _PLACE = re.compile(r"^([^ ,]+), \S+(?=: )|, line \d+, in \S+\)")
 """The handler at the start of a violation's message, or the innermost call at its end."""
 _LINE_NUMBER = re.compile(rb"(?<=, line )(\d+)(?=, in )")
 _MOVED_MAX = 50
+"""The most lines that a comment is assumed to have, which is enough for a licence header."""
 
 
 def is_run_of(run: Run, saved: Failure) -> bool:

@@ -44,7 +44,7 @@ from paxos_des.sim.trace import _USERS_OWN
 
 
 class _AllAttributes(ValueRecorder):
-    depth_max, omits_cache_fields = inf, False
+    depth_max = inf
 
     def attributes(self, value: object) -> dict[str, Any]:
         return undeclared_attributes(value)

@@ -10,7 +10,7 @@ import sys
 from collections import OrderedDict, deque
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import fields, is_dataclass
+from dataclasses import is_dataclass
 from enum import Enum
 from functools import cached_property, lru_cache
 from pathlib import Path
@@ -113,7 +113,6 @@ class Layout:
                 self._add_members(base)
         self.is_open = self.has_dict or bool(self.slots)
         self.is_defined_by_fields = _has_generated_init(kind)
-        self.cache_fields = _cache_fields(kind) if self.is_defined_by_fields else {}
 
     def _add_members(self, base: type) -> None:
         is_ours = is_of_package(base) or "COPY_BASE" in vars(base)
@@ -146,18 +145,6 @@ def _has_generated_init(kind: Any) -> bool:
     """Return whether `dataclass` has written a class's `__init__`, in a function of this name."""
     code = getattr(kind.__init__, "__code__", None)
     return is_dataclass(kind) and code is not None and code.co_qualname.startswith("__create_fn__.")
-
-
-def _cache_fields(kind: Any) -> dict[str, object]:
-    """Return the defaults of fields such as `_hash = field(default=None, compare=False)`. A public
-    argument counts even with `compare=False`, which is how a heap entry carries its payload.
-    """
-    defaults = {}
-    for field in fields(kind):
-        is_argument = field.init and not field.name.startswith("_")
-        if type(field.default) in SCALARS and not (field.compare or is_argument):
-            defaults[field.name] = field.default
-    return defaults
 
 
 class _Layouts(dict[type, Layout]):

@@ -32,6 +32,7 @@ noticed every value that is high enough for the compact form."""
 _GAIN_MIN = 16
 """The compact form is used if the tree has this many times as many items."""
 _SORTED_BY_JSON_MAX = 1_000
+"""Members of a set with more items are sorted by fingerprint, which needs no encoding."""
 
 encode_in_order = msgspec.json.Encoder(order="deterministic").encode
 

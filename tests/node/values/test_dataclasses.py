@@ -6,7 +6,7 @@ from itertools import count
 
 import pytest
 
-from paxos_des import Node, Scenario, same_value, simulate
+from paxos_des import Node, Scenario, simulate
 
 
 @dataclass
@@ -29,7 +29,7 @@ class Written(Entry):
 
 
 @dataclass
-class Cached:
+class Uncompared:
     value: object
     _hash: int | None = field(default=None, compare=False)
     size: int = field(default=0, init=False, compare=False)
@@ -54,8 +54,7 @@ def run_with(kind, attribute, nest, value=lambda _: 1):
             object.__setattr__(entry, attribute, next(numbers))
             self.storage["entry"] = nest(entry)
             self.send(self.name, nest(entry))
-            if kind is not Cached:
-                self.emit(entry)
+            self.emit(entry)
 
         def on_message(self, _, message):
             self.learned(0, message)
@@ -79,19 +78,14 @@ def test_other_attributes_change_neither_the_verdict_nor_the_digest(kind, nest):
 
 @pytest.mark.parametrize("nest", NESTINGS)
 @pytest.mark.parametrize(
-    ("kind", "attribute", "verdict"),
-    [
-        (Written, "seen", "violated"),
-        (Written, "_value", "violated"),
-        (Cached, "_hash", "ok"),
-        (Cached, "size", "ok"),
-        (Ranked, "payload", "violated"),
-    ],
-)
-def test_what_else_counts(kind, attribute, verdict, nest):
+    ("kind", "attribute"),
+    [(Written, "seen"), (Written, "_value"), (Uncompared, "_hash"), (Uncompared, "size"),
+     (Ranked, "payload")],
+)  # fmt: skip
+def test_every_field_counts_and_so_does_all_that_a_hand_written_init_may_set(kind, attribute, nest):
     run, said = run_with(kind, attribute, nest)
 
-    assert (run.verdict, said) == (verdict, [])
+    assert (run.verdict, said) == ("violated", [])
 
 
 def test_a_private_attribute_that_holds_an_argument_gets_the_warning():
@@ -106,9 +100,8 @@ def test_a_private_attribute_that_holds_an_argument_gets_the_warning():
 def test_a_stored_value_may_fill_its_cache_and_equal_attributes_get_no_warning():
     class Member(Node):
         def on_start(self):
-            self.storage["entries"] = entry, cached = [Entry(1), Cached(1)]
+            self.storage["entries"] = entry, cached = [Entry(1), Entry(2)]
             entry.seen, cached._hash = "by all", self.name
             self.learned(0, self.storage["entries"])
 
     assert simulate(Scenario(protocol=Member, requests=0)).verdict == "ok"
-    assert not same_value(Cached(1), Cached(2))
