@@ -127,6 +127,23 @@ USES_OF_RUN = {
         yield self.sleep(1)
         self.process(1)
     """,
+    "dispatched": """
+    def on_start(self):
+        getattr(self, "be" + "gin")()
+    def begin(self):
+        self.value = 1
+        self.start_process(self.run())
+    def run(self):
+        yield self.sleep(1)
+        self.process(self.value)
+    """,
+    "constructed": """
+    def __init__(self):
+        self.start_process(self.run())
+    def run(self):
+        yield self.sleep(1)
+        self.process(1)
+    """,
     "helper": """
     def on_start(self):
         self.run(1)
