@@ -222,7 +222,7 @@ class EventuallyWatch:
 
     def _holds(self, function: Property, nodes: list[Node]) -> bool:
         seeded_numpy = self._cluster.roster.seeded_numpy
-        numpy_state = seeded_numpy and seeded_numpy.checkpoint()
+        numpy_state = seeded_numpy and seeded_numpy.get_state()  # as for invariants
         try:
             found = function(nodes, *self._functions[function])
         except RunawayError:

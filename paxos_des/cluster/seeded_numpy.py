@@ -39,12 +39,6 @@ class SeededNumpy:
             _BORROWERS.remove(self)
             _LOCK.release()
 
-    def checkpoint(self) -> object:
-        """Return a state for `set_state`, to undo what a check draws through SciPy. That costs as
-        much as ten events, so return None if SciPy is not loaded.
-        """
-        return self.get_state() if "scipy.stats" in sys.modules else None
-
     def _swap(self) -> None:
         state = self._global.get_state()
         self._global.set_state(self._aside.get_state())

@@ -158,6 +158,16 @@ def test_a_check_does_not_use_up_the_numbers_of_a_node(member, base, draw):
     assert digest(draw) == digest(int)
 
 
+def test_a_check_may_draw_through_any_library(monkeypatch):
+    def samples(_):
+        np.random.mtrand._rand.rand()  # the global generator itself
+
+    watched = type("Watched", (SeededRacer,), {"invariants": (samples,)})
+    monkeypatch.delitem(sys.modules, "scipy.stats")
+    one, other = (simulate(Scenario(protocol=kind, requests=0)) for kind in (SeededRacer, watched))
+    assert one.digest == other.digest
+
+
 def test_the_numbers_of_an_invariant_are_repeatable_and_its_own():
     numbers = []
 
