@@ -50,6 +50,7 @@ from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.errors import InputError, describe_input, mismatch, raise_if_from_outside
 from paxos_des.names import did_you_mean
 from paxos_des.node.values import recorded
+from paxos_des.support.display import display_fields
 from paxos_des.support.files import as_path, read_bytes, short_path
 from paxos_des.support.text import DATA_BYTES_MAX, decode_text, stream_lines
 
@@ -78,6 +79,8 @@ class ClientHistory:
     """For each operation: its key as JSON, or "" if there is only one object."""
     calls: list[HistoryCall] = field(default_factory=list)
     actions: list[Action] = field(default_factory=list)
+
+    _repr_pretty_ = display_fields
 
     def add(self, call: HistoryCall) -> None:
         pair = call.pair

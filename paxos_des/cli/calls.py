@@ -4,18 +4,19 @@ import re
 import sys
 import time
 from collections.abc import Sequence
-from contextlib import AbstractContextManager, nullcontext, redirect_stdout
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout, suppress
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 from paxos_des.cli.options import STANDARD_OUTPUT
-from paxos_des.errors import InputError, describe_input, mismatch
+from paxos_des.errors import InputError, describe_input, mismatch, printable
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 _PRINTABLE = ("trace", "html", "svg", "csv")
 """The options whose file can go to standard output."""
 _PYTHON_FILE = re.compile(r"\.py(:\w+)?$", re.IGNORECASE)
+_CLASS_IN_MODULE = re.compile(r"[\w.]{2,200}:\w{1,50}")
 _IN_REAL_TIME = ("fuzz", "shrink")
 """Their `--max-seconds` includes the imports, which take seconds on a busy machine."""
 
@@ -45,15 +46,19 @@ def _name_protocol(params: dict[str, Any]) -> None:
     """Take a Python file in place of a scenario for `--protocol`, and add the class of a file."""
     for key in ("scenario", "plan"):
         given = str(params.get(key))
-        if _PYTHON_FILE.search(given):
+        is_class = _CLASS_IN_MODULE.fullmatch(given) and not Path(given).exists()
+        if is_class or _PYTHON_FILE.search(given):
             if params["protocol"] is not None:
                 both = f"both {describe_input(given)} and --protocol"
                 raise InputError(mismatch("protocol", "one", both))
             params[key], params["protocol"] = None, given
-    if _PYTHON_FILE.search(str(params.get("protocol"))):
+    if _PYTHON_FILE.search(given := str(params.get("protocol"))):
         from paxos_des.scenario.protocol_name import protocol_name  # noqa: PLC0415 - `--help` does without
 
-        params["protocol"] = protocol_name(params["protocol"], "protocol")
+        name = params["protocol"] = protocol_name(given, "protocol")
+        if given.endswith(".py") and name.count(".py:") > 1:
+            with suppress(OSError):  # nobody reads it
+                sys.stderr.write(printable(f"groups: {name}") + "\n")
 
 
 def _output_of(params: dict[str, Any]) -> AbstractContextManager[None]:

@@ -113,19 +113,19 @@ def free_name(stem: str, ending: str = "") -> str:
 
 
 @contextmanager
-def telling_imports() -> Iterator[None]:
-    """Say on standard error which files are imported because a failure or a trace names them."""
-    handler, level = logging.StreamHandler(), IMPORTS.level
-    IMPORTS.addHandler(handler)
-    IMPORTS.setLevel(logging.INFO)
+def showing_log(logger: logging.Logger) -> Iterator[None]:
+    """Print what a logger announces on standard error."""
+    handler, level = logging.StreamHandler(), logger.level
+    logger.addHandler(handler)
+    logger.setLevel(logging.INFO)
     try:
         yield
     finally:
-        IMPORTS.removeHandler(handler)
-        IMPORTS.setLevel(level)
+        logger.removeHandler(handler)
+        logger.setLevel(level)
 
 
-@telling_imports()
+@showing_log(IMPORTS)
 def scenario_of_trace(path: Path, header: TraceHeader, *, trust: bool) -> Scenario:
     """Return the scenario of a saved trace, and import its protocol as that of a failure."""
     where = f"{short_path(path)}, line 1, scenario"
@@ -191,7 +191,7 @@ def judge_trace(
     return today
 
 
-load_failure = telling_imports()(as_failure)
+load_failure = showing_log(IMPORTS)(as_failure)
 
 
 @contextmanager

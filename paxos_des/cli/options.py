@@ -196,8 +196,8 @@ PROTOCOL = Option(
     ["--protocol"],
     metavar="NAME",
     shell_complete=complete(MUTANTS, files=False),
-    help="Run this protocol: multi-paxos, a built-in bug, or your own as file.py. If the file "
-    "defines several classes, write file.py:Class. For several kinds of node, write "
+    help="Run this protocol: multi-paxos, a built-in bug, or your own as file.py, "
+    "file.py:Class or package.module:Class. To name the groups of nodes yourself, write "
     "front=file.py:Front,cache=file.py:Cache.",
 )
 SETTINGS = Option(

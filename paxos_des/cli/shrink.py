@@ -23,6 +23,7 @@ from paxos_des.report.failure_text import replay_rows, summary_of_file
 from paxos_des.report.scenario_text import besides_overrides
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.failure import with_protocol_name
 from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.failures.similar_runs import as_searched, with_current_code
@@ -165,13 +166,8 @@ def _moved(failure: Failure, file: Path, out: Path) -> Failure:
     """Return a failure whose protocol is found from the folder of `out`."""
     if out.resolve().parent == file.resolve().parent:
         return failure
-    return _with_protocol(failure, protocol_for(out.resolve().parent, failure.scenario.protocol))
-
-
-def _with_protocol(failure: Failure, name: str) -> Failure:
-    """Return a failure with another name of the same protocol."""
-    original = failure.original and _with_protocol(failure.original, name)
-    return replace(failure, scenario=failure.scenario.replace(protocol=name), original=original)
+    name = protocol_for(out.resolve().parent, failure.scenario.protocol)
+    return with_protocol_name(failure, name)
 
 
 def _with_current_code(failure: Failure) -> Failure | None:

@@ -27,6 +27,7 @@ from paxos_des.sim.choices import Choice
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, PrimaryEvent
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, Trace, TraceHeader
 from paxos_des.sim.trace_errors import with_package_calls
+from paxos_des.support.display import display_fields
 from paxos_des.support.first_release import entry_reader
 from paxos_des.support.version import __version__, python_version
 
@@ -63,6 +64,9 @@ class RunTrace:
     @cached_property
     def _lines(self) -> tuple[bytes, ...]:
         return tuple(self._trace.lines())
+
+    def __repr__(self) -> str:
+        return f"<trace of {self._trace.events:,} events>"
 
     def __len__(self) -> int:
         return len(self._lines)
@@ -106,6 +110,8 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
     reply_us: Sequence[int]
     """Latency of each request, from its arrival at the client, in order of completion."""
     elections: int  # number of times a node began to consider itself primary
+    _repr_pretty_ = display_fields
+
     if not TYPE_CHECKING:  # pragma: no branch - or any name would pass
         __getattr__ = missing_attribute
 

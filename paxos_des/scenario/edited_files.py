@@ -7,13 +7,9 @@ from traceback import walk_stack
 from types import FrameType
 
 from paxos_des.names import is_of_package
-from paxos_des.scenario.loaded_code import LoadedCode
-from paxos_des.scenario.own_protocol import (
-    class_names,
-    is_bare_file,
-    loaded_code,
-    unload,
-)
+from paxos_des.scenario.loaded_code import NAMED_FILES, ModuleSource, sources_used_by, unload
+from paxos_des.scenario.own_protocol import class_names, is_bare_file, is_given, loaded_module
+from paxos_des.scenario.protocol_files import LOADING
 from paxos_des.support.text import warn_about_input
 
 _SIMULATING = (
@@ -25,35 +21,53 @@ _SIMULATING = (
 def follow_edits(protocol: object, caller: FrameType | None, *, may_reload: bool = True) -> None:
     """Import an edited protocol file again, or warn that the old code is still in use.
 
-    Only a call from the user counts, so a search keeps one copy of the code. A module that
-    `import` can find is never replaced, because other modules may hold its classes.
+    Only a call from the user counts, so a search keeps one copy of the code. Only the files that
+    protocols name are imported again, together with the modules that import them.
     """
     if caller is None or _is_ours(caller):
         return
-    for code in _loaded_for(protocol):
-        if not (edited := code.edited_files()):
+    for name, is_alone in _names_in(protocol):
+        module = loaded_module(name)
+        sources = [] if module is None else sources_used_by(module)
+        if not (edited := [source for source in sources if source.is_outdated()]):
             continue
-        if edited != [code.private_file]:
+        is_path = is_bare_file(name) or ".py:" in name
+        may_copy = is_path and is_alone and not is_given(name) and edited == sources[:1]
+        if not (may_copy or all(map(_is_replaceable, edited))):
+            if is_given(name) and "IPython.extensions.autoreload" in sys.modules:
+                continue  # it may have patched the functions without reloading their module
             advice = "restart Python"
         elif _is_simulating(caller):
             advice = "pass its name again after the running search or test has ended"
         elif not may_reload:
             advice = "create the scenario again"
         else:
-            unload(code)
+            with LOADING:
+                for source in edited:
+                    unload(source.module)
             continue
-        names = ", ".join(file.name for file in edited)
+        names = ", ".join(source.file.name for source in edited)
         warn_about_input(f"{names} changed after the import, but the old code runs: {advice}")
 
 
-def _loaded_for(protocol: object) -> Iterator[LoadedCode]:
-    if isinstance(protocol, Mapping | list | tuple):  # several groups, or the values of a sweep
-        for name in protocol.values() if isinstance(protocol, Mapping) else protocol:
-            yield from _loaded_for(name)
+def _is_replaceable(source: ModuleSource) -> bool:
+    return source.is_ours and source.file in NAMED_FILES
+
+
+def _names_in(protocol: object) -> Iterator[tuple[str, bool]]:
+    """Yield a name for each file or module, and whether it is the only one of its protocol."""
+    if isinstance(protocol, list | tuple):  # the values of a sweep
+        for value in protocol:
+            yield from _names_in(value)
+    elif isinstance(protocol, str) and is_bare_file(protocol):
+        yield protocol, True
     elif isinstance(protocol, str):
-        places = [name.rpartition(":")[0] for name in class_names(protocol).values()]
-        for place in [protocol] if is_bare_file(protocol) else dict.fromkeys(places):
-            yield from loaded_code(place)
+        yield from _names_in(class_names(protocol))
+    elif isinstance(protocol, Mapping):
+        names = [name for name in protocol.values() if isinstance(name, str)]
+        by_place = {name.rpartition(":")[0]: name for name in names}
+        for name in by_place.values():
+            yield name, len(by_place) == 1
 
 
 def _is_ours(frame: FrameType) -> bool:

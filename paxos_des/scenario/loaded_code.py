@@ -1,63 +1,205 @@
-"""The source that a protocol's files had when they were imported."""
+"""The modules of users' protocols: the source that each was imported from, and its replacement.
 
+An edited file is never run again in its old module, whose classes would then see the new globals.
+Instead, the old module is *retired*: it moves to a spare name such as `raft-2`, where its classes
+still run and pickle, and a new module takes its name.
+"""
+
+import linecache
 import sys
 import time
 from collections.abc import Collection
 from contextlib import suppress
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import find_spec, spec_from_file_location
+from itertools import count
 from pathlib import Path
-from types import ModuleType
+from types import FunctionType, ModuleType
 
 from paxos_des.errors import INSTALLED
 from paxos_des.names import is_of_package
+from paxos_des.scenario.project_layout import imported_files
 
 _TIMESTAMP_RESOLUTION_S = 2
 """On some file systems, two writes within this time get the same timestamp."""
 
+NAMED_FILES: dict[Path, ModuleType] = {}
+"""The current module of each file that the user has named as a protocol."""
+RETIRED: dict[ModuleType, str] = {}
+"""The former name of each retired module."""
 
-class _Source:
-    def __init__(self, module: ModuleType, file: Path) -> None:
-        self._module, self._spec, self._file = module, module.__spec__, file
+
+class ModuleSource:
+    """The file of a module, as it was when the module was first seen."""
+
+    def __init__(self, module: ModuleType, file: Path, *, is_ours: bool) -> None:
+        self.module, self._spec, self.file = module, module.__spec__, file
+        self.is_ours = is_ours  # it was imported for a protocol, and not by the user
+        self.uses: list[ModuleType] = []
         self._content = file.read_bytes()
         self._unchanged: tuple[int, int] | None = None  # timestamps that prove the content
 
+    def is_reloaded(self) -> bool:
+        module = self.module
+        return sys.modules.get(module.__name__) is not module or module.__spec__ is not self._spec
+
     def is_outdated(self) -> bool:
-        module = self._module
-        if sys.modules.get(module.__name__) is not module or module.__spec__ is not self._spec:
-            return False  # the user has reloaded it
+        if self.is_reloaded() and NAMED_FILES.get(self.file) is not self.module:
+            return False  # by the user; for a named file, `_Loader` has recorded the new source
         with suppress(OSError):
-            status = self._file.stat()
+            status = self.file.stat()
             if (stamps := (status.st_mtime_ns, status.st_ctime_ns)) != self._unchanged:
-                if self._file.read_bytes() != self._content:
+                if self.file.read_bytes() != self._content:
                     return True
                 if time.time() - status.st_mtime > _TIMESTAMP_RESOLUTION_S:
                     self._unchanged = stamps
         return False
 
 
-class LoadedCode:
-    """A module that was imported for a protocol, and the user's modules that came with it.
+SOURCES: dict[ModuleType, ModuleSource] = {}
 
-    `private_file` is the module's file, unless an `import` statement could return the module too.
-    """
 
-    def __init__(
-        self, name: str, modules_before: Collection[str], private_file: Path | None
-    ) -> None:
-        self.name, self.private_file = name, private_file
-        self._sources: dict[Path, _Source] = {}
-        for imported in sorted(sys.modules.keys() - modules_before):
-            module = sys.modules[imported]
-            file = str(getattr(module, "__file__", ""))
-            is_python = imported.partition(".")[0] in sys.stdlib_module_names
-            if is_python or is_of_package(imported) or INSTALLED.search(file):
-                continue
+def file_of_module(module: object) -> Path | None:
+    file = getattr(module, "__file__", None)
+    return Path(file).resolve() if isinstance(file, str) else None
+
+
+def watch_sources(module: ModuleType, imported: Collection[ModuleType] = ()) -> None:
+    """Remember the source of a module, and of the user's modules that we have `imported` for it."""
+    new: dict[ModuleType, ModuleSource] = {}
+    for candidate in (module, *imported):
+        known = SOURCES.get(candidate)
+        if (known is None or known.is_reloaded()) and (file := _editable_file(candidate)):
+            is_ours = known.is_ours if known else candidate in imported
             with suppress(OSError):
-                path = Path(file).resolve()
-                self._sources[path] = _Source(module, path)
+                new[candidate] = SOURCES[candidate] = ModuleSource(candidate, file, is_ours=is_ours)
+    for source in new.values():
+        files = {file for file, _ in imported_files(source.file)}
+        parent = source.module.__name__.rpartition(".")[0]
+        source.uses = [
+            other for other in SOURCES if SOURCES[other].file in files or other.__name__ == parent
+        ]
+    if module in SOURCES:
+        SOURCES[module].uses += new
 
-    def inherit(self, older: "LoadedCode") -> None:
-        """Keep watching the modules that an earlier import of the same file brought in."""
-        self._sources = older._sources | self._sources
 
-    def edited_files(self) -> list[Path]:
-        return [file for file, source in self._sources.items() if source.is_outdated()]
+def _editable_file(module: ModuleType) -> Path | None:
+    name, file = str(getattr(module, "__name__", "")), str(getattr(module, "__file__", ""))
+    is_python = name.partition(".")[0] in sys.stdlib_module_names
+    is_fixed = is_python or is_of_package(name) or INSTALLED.search(file)
+    return None if is_fixed or not file.endswith(".py") else Path(file).resolve()
+
+
+def sources_used_by(module: ModuleType) -> list[ModuleSource]:
+    """Return the source of a module, and of the watched modules that it imports at any depth."""
+    found = [SOURCES[module]] if module in SOURCES else []
+    for source in found:
+        for used in map(SOURCES.get, source.uses):
+            if used is not None and used not in found:
+                found.append(used)
+    return found
+
+
+def unload(module: ModuleType) -> None:
+    """Have a module's file imported again when it is next needed, along with its importers.
+
+    A module that the user imported first keeps its name, so its file is imported as a copy.
+    """
+    if (source := SOURCES.get(module)) is None:
+        return
+    users = [user for user in SOURCES if source in sources_used_by(user)]
+    for user in users if source.is_ours else [module]:
+        file = SOURCES[user].file
+        linecache.cache.pop(str(user.__file__), None)
+        if NAMED_FILES.get(file) is user:
+            del NAMED_FILES[file]
+        if SOURCES[user].is_ours:
+            del SOURCES[user]
+            RETIRED[user] = user.__name__
+            rename_module(user, spare_name(user.__name__))
+
+
+def spare_name(name: str) -> str:
+    """Return an unused module name that `pickle` can look up, but no import statement can spell."""
+    names = (f"{name}-{number}" for number in count(2))
+    return next(spare for spare in names if spare not in sys.modules)
+
+
+def forget_module(module: ModuleType) -> None:
+    """Remove a module from `sys.modules` and from its package."""
+    for name, other in sys.modules.copy().items():
+        if other is module:
+            del sys.modules[name]
+            package, _, last = name.rpartition(".")
+            if getattr(sys.modules.get(package), "__dict__", {}).get(last) is module:
+                delattr(sys.modules[package], last)
+
+
+def rename_module(module: ModuleType, name: str) -> None:
+    """Move a module to another name, along with the classes and functions that it defines."""
+    if name == module.__name__:
+        return
+    forget_module(module)
+    values = list(vars(module).values())
+    for value in values:
+        if issubclass(type(value), type | FunctionType) and value.__module__ == module.__name__:
+            value.__module__ = name
+            values.extend(vars(value).values())  # nested classes
+    module.__name__, sys.modules[name] = name, module
+    if module.__spec__ is not None:
+        module.__spec__.name = name
+
+
+class _Loader(SourceFileLoader):
+    """Runs a file from its source, because cached bytecode can miss a quick edit."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        code = compile(self.get_data(self.path), self.path, "exec", dont_inherit=True)
+        exec(code, vars(module))  # noqa: S102 - it is an import
+        if module in SOURCES:
+            watch_sources(module)
+
+
+def spec_of_file(name: str, file: Path) -> ModuleSpec:
+    spec = spec_from_file_location(name, file, loader=_Loader(name, str(file)))
+    assert spec is not None, file
+    return spec
+
+
+class _ReloadFinder:
+    """Supports `importlib.reload` of a named or retired module. It ignores all other imports."""
+
+    @staticmethod
+    def find_spec(name: str, _path: object, target: ModuleType | None = None) -> ModuleSpec | None:
+        if target is None or not (target in RETIRED or target in NAMED_FILES.values()):
+            return None
+        if target in RETIRED:  # it takes its name back
+            name = RETIRED.pop(target)
+            if name in sys.modules:
+                unload(sys.modules[name])
+            sys.modules[name] = target
+            bind_to_package(name)
+        return spec_of_file(name, Path(str(target.__file__)))
+
+
+def bind_to_package(name: str) -> None:
+    package, _, last = name.rpartition(".")
+    if package in sys.modules:
+        vars(sys.modules[package]).setdefault(last, sys.modules[name])
+
+
+def add_missing_packages(name: str) -> list[str]:
+    """Let `pickle` import a module that only `sys.modules` has, by adding an empty top-level
+    package if Python cannot find it. Return the added names.
+    """
+    top = name.partition(".")[0]
+    if top in sys.modules or find_spec(top):
+        return []
+    sys.modules[top] = ModuleType(top)
+    return [top]
+
+
+def note_named_file(file: Path, module: ModuleType) -> None:
+    NAMED_FILES[file] = module
+    if not any(isinstance(finder, _ReloadFinder) for finder in sys.meta_path):
+        sys.meta_path.insert(0, _ReloadFinder())

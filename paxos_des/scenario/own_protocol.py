@@ -2,32 +2,26 @@
 
 A name is `module:Class` or `file.py:Class`; with several kinds of node, `GROUP=module:Class` for
 each, with commas between them.
+
+Such a name always stands for the current definition. Any other class gets a suffix, which only this
+process understands: `Class#old2` if it was redefined after a scenario got it, and `Class#2` if the
+name already stood for another class when it was passed.
 """
 
-import linecache
 import os
 import re
 import sys
-import threading
-from codecs import BOM_UTF8
 from collections.abc import Collection, Mapping
-from contextlib import redirect_stdout, suppress
-from contextvars import ContextVar
+from contextlib import suppress
 from functools import lru_cache, reduce
-from importlib import import_module
-from importlib.util import find_spec, module_from_spec, spec_from_file_location
 from inspect import getattr_static, isfunction
+from itertools import count
 from pathlib import Path
-from textwrap import shorten
 from types import ModuleType
 from typing import Any, NamedTuple
 
 from paxos_des.errors import (
-    FailureError,
-    ScenarioError,
-    describe_input,
-    printable,
-    raise_if_from_outside,
+    MissingCodeError,
     short_repr,
 )
 from paxos_des.names import did_you_mean
@@ -40,12 +34,15 @@ from paxos_des.node.runtime.own_methods import (
 )
 from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.code_versions import version_of
-from paxos_des.scenario.loaded_code import LoadedCode
-from paxos_des.scenario.parse import BYTES_MAX, reject
+from paxos_des.scenario.loaded_code import NAMED_FILES, RETIRED, watch_sources
+from paxos_des.scenario.parse import reject
+from paxos_des.scenario.protocol_files import (
+    load_file,
+    load_module,
+    require_own_imports,
+    require_protocol,
+)
 from paxos_des.support.deferred_code import signature_of
-from paxos_des.support.extras import MissingLibraryError
-from paxos_des.support.files import read_bytes
-from paxos_des.support.lazy_imports import without_bytecode
 
 Kinds = dict[str, type[Node]]
 """The class of each group of nodes."""
@@ -55,6 +52,8 @@ ONLY_GROUP = "node"
 
 
 _KINDS: dict[str, type[Node]] = {}
+"""The classes that were passed as objects, by name."""
+_SUFFIX = re.compile(r"#(old)?\d+(?=,|$)")
 
 
 def name_of(protocol: object) -> str:
@@ -84,18 +83,63 @@ def _name_of_class(kind: object, of_other_groups: Collection[str] = ()) -> str:
         module = Path(file).name
         with suppress(ValueError):
             module = Path(file).resolve().relative_to(Path.cwd()).as_posix()
-    name = base = f"{module}:{kind.__qualname__}"
-    number = 1
+    name = f"{module}:{kind.__qualname__}"
     home = sys.modules.get(kind.__module__)
     is_defined = home is None or hasattr(home, kind.__qualname__.partition(".")[0])
-    is_made = "<locals>" in base or not is_defined
-    while (is_made or name in of_other_groups) and _KINDS.get(name, kind) is not kind:
-        # A function has made another class before; scenarios may still name that one.
-        number += 1
-        name = f"{base}#{number}"
+    # A function may have made another class before, and scenarios may still name that one.
+    keeps_first = "<locals>" in name or not is_defined or name in of_other_groups
     _check_settings(kind)
+    if _latest(kind) is not kind or (keeps_first and _KINDS.get(name, kind) is not kind):
+        return _numbered(f"{name}#", kind)
+    if home is not None and file is not None and kind.__module__ != "__main__":
+        watch_sources(home)
     _KINDS[name] = kind
     return name
+
+
+def _numbered(start: str, kind: type[Node]) -> str:
+    """Return a name that will always stand for this class."""
+    names = (f"{start}{number}" for number in count(2))
+    return next(name for name in names if _KINDS.setdefault(name, kind) is kind)
+
+
+def _latest(kind: type[Node]) -> type[Node] | None:
+    """Return the current definition of a class; None if its file has to be imported again."""
+    home = sys.modules.get(kind.__module__)
+    found: Any = home
+    for part in kind.__qualname__.split("."):
+        found = getattr(found, "__dict__", {}).get(part)
+    if not (isinstance(found, type) and issubclass(found, Node)):  # a mock is no new definition
+        return kind
+    if home in RETIRED:
+        return None
+    if found is not kind and getattr(home, "__file__", None) not in (None, _source_name(kind)):
+        return kind  # an unrelated module has taken the name of its own
+    return found
+
+
+def _given_class(name: str) -> type[Node] | None:
+    """Return the class that a name stands for now, if a class was passed under this name."""
+    kind = _KINDS.get(name)
+    return kind if kind is None or ("#" in name and has_suffix(name)) else _latest(kind)
+
+
+def is_given(name: str) -> bool:
+    """Return whether a name stands for a class that was passed as an object."""
+    return _given_class(name) is not None
+
+
+def has_suffix(protocol: str) -> bool:
+    """Return whether a protocol has a class that other processes cannot find by its name."""
+    return _SUFFIX.search(protocol) is not None
+
+
+def current_name(protocol: str) -> str:
+    """Return the name that stands for the current definitions of a scenario's classes."""
+    protocol = re.sub(r"#old\d+(?=,|$)", "", protocol)
+    for kind in filter(None, map(_given_class, class_names(protocol).values())):
+        _check_settings(kind)
+    return protocol
 
 
 def _is_taken_elsewhere(name: str) -> bool:
@@ -107,12 +151,16 @@ def _is_taken_elsewhere(name: str) -> bool:
 
 
 def _file_of(kind: type) -> Path | None:
+    return Path(name).resolve() if (name := _source_name(kind)) else None
+
+
+def _source_name(kind: type) -> str | None:
     """Return the file of a class. Its module may have lost its name to another one."""
     modules = [one.__globals__ for one in vars(kind).values() if isfunction(one)]
     modules.append(getattr(sys.modules.get(kind.__module__), "__dict__", {}))
     for names in modules:
         if names.get("__name__") == kind.__module__ and names.get("__file__"):
-            return Path(names["__file__"]).resolve()
+            return str(names["__file__"])
     return None
 
 
@@ -127,34 +175,35 @@ class NameOrigin(NamedTuple):
     def of(cls, protocol: str) -> "NameOrigin | None":
         if not (names := class_names(protocol)):
             return None
-        given = {name: _KINDS[name] for name in names.values() if name in _KINDS}
+        given = {name: kind for name in names.values() if (kind := _given_class(name))}
         return cls(os.getcwd(), names, given)  # noqa: PTH109 - it is compared in each run
 
     def new_name(self) -> str | None:
-        """Return another name for the same files, if the old one now leads to different ones."""
+        """Return another name for the same code, if the old one now leads to different code."""
         names = {group: self._name_for(name) for group, name in self.names.items()}
         if names == self.names:
             return None
         return names[ONLY_GROUP] if names.keys() == {ONLY_GROUP} else name_of(names)
 
     def _name_for(self, name: str) -> str:
-        given, present = self.given.get(name), _KINDS.get(name)
+        given, present = self.given.get(name), _given_class(name)
         if given is present and (given or os.getcwd() == self.directory):  # noqa: PTH109 - as above
             return name
         place, _, path = name.rpartition(":")
         file = _file_of(given) if given else Path(self.directory, place).resolve()
         found = _file_of(present) if present else file_named(place).resolve()
-        if file is None or file == found or file.suffix != ".py" or not file.is_file():
+        is_elsewhere = file != found and (present is not None or given is None)
+        if file is not None and is_elsewhere and file.suffix == ".py" and file.is_file():
+            name = f"{file.as_posix()}:{path}"
+            if given:
+                _KINDS[name] = given
+        if given is None or _given_class(name) is given:
             return name
-        name = f"{file.as_posix()}:{path}"
-        if given:
-            _KINDS[name] = given
-        return name
+        return _numbered(f"{name}#old", given)
 
-    @property
-    def redefined(self) -> list[type[Node]]:
-        """The given classes whose names now stand for newer classes."""
-        return [kind for name, kind in self.given.items() if _KINDS.get(name) is not kind]
+    def is_redefined(self) -> bool:
+        """Return whether the name of a given class now stands for another class."""
+        return any(_given_class(name) is not kind for name, kind in self.given.items())
 
 
 def _is_below(file: Path, module: str) -> bool:
@@ -189,7 +238,7 @@ def kinds_of(protocol: str) -> Kinds:
     """Return the class of each group of nodes. What is not known yet is imported."""
     names, kinds = class_names(protocol), {}
     for group, name in names.items():
-        if (kind := _KINDS.get(name)) is None:
+        if (kind := _given_class(name)) is None:
             is_shared = len(names) > 1 and len({*map(_place_of, names.values())}) > 1
             kind = _class_named(name, is_shared=is_shared)
         kinds[group] = kind
@@ -223,6 +272,11 @@ def _place_of(name: str) -> str:
     return name.rpartition(":")[0]
 
 
+def outer_name(name: str) -> str:
+    """Return the global variable that `file.py:Outer.Inner` starts from."""
+    return name.rpartition(":")[2].partition("#")[0].partition(".")[0]
+
+
 def short_name(protocol: str) -> str:
     """Return the name of a protocol for a heading: with several groups, only its classes."""
     if class_names(protocol).keys() <= {ONLY_GROUP}:
@@ -246,6 +300,9 @@ def file_named(place: str) -> Path:
 def is_loaded(name: str) -> bool:
     """Return whether this process has the class of this name already."""
     places = ("", name), (str(Path.cwd()), name)
+    module = sys.modules.get(_place_of(name))
+    if isinstance(getattr(module, "__dict__", {}).get(outer_name(name)), type):
+        return True
     return name in _KINDS or any(one[:2] in places for one in _IMPORTED)
 
 
@@ -254,25 +311,42 @@ def folders_searched() -> list[str]:
 
 
 _FOLDERS: list[Path] = []
-_IMPORTED: dict[tuple[str, str, bool], tuple[ModuleType, type[Node]]] = {}
-"""Classes with their modules: by the folder in which they were asked for, by their names there, and
-`is_shared`. The name of a module means the same in any folder."""
+_IMPORTED: dict[tuple[str, str, bool], tuple[ModuleType, type[Node], Path | None]] = {}
+"""Classes with their modules and files: by the folder in which they were asked for, by their names
+there, and `is_shared`. The name of a module means the same in any folder."""
 
 
 def _class_named(name: str, *, is_shared: bool) -> type[Node]:
     place, _, path = name.rpartition(":")
     is_file = place.lower().endswith(".py")
     here = (os.getcwd(), name, is_shared) if is_file else ("", name, False)  # noqa: PTH109 - it is asked for several times in each run
-    if here in _IMPORTED:
-        module, kind = _IMPORTED[here]
-        present = vars(module).get(path, kind)
-        if present is kind or not isinstance(present, type):  # a mock is no new definition
-            return kind
-    else:
-        module = module_in_file(place, is_shared=is_shared) if is_file else _import(place)
+    path = path.partition("#")[0]  # another process has added that suffix
+    module, kind, file = _IMPORTED.get(here, (None, Node, None))
+    if module is None or module in RETIRED or (file and NAMED_FILES.get(file) is not module):
+        module = module_in_file(place, is_shared=is_shared) if is_file else load_module(place)
+        file = file_named(place).resolve() if is_file else None
+    elif (present := vars(module).get(path, kind)) is kind or not isinstance(present, type):
+        return kind  # a mock is no new definition
     kind = _class_in(module, place, path)
-    _IMPORTED[here] = module, kind
+    _IMPORTED[here] = module, kind, file
     return kind
+
+
+def loaded_module(name: str) -> ModuleType | None:
+    """Return the module behind a class's name or a file name, without importing anything."""
+    if kind := _given_class(name):
+        return None if has_suffix(name) else sys.modules.get(kind.__module__)
+    place = name if is_bare_file(name) else _place_of(name)
+    if not place.endswith(".py"):
+        return sys.modules.get(place)
+    if not NAMED_FILES:
+        return None
+    return NAMED_FILES.get(_resolved(os.getcwd(), place, tuple(_FOLDERS)))  # noqa: PTH109 - each run asks
+
+
+@lru_cache(maxsize=256)
+def _resolved(_directory: str, place: str, _folders: tuple[Path, ...]) -> Path:
+    return file_named(place).resolve()
 
 
 def module_in_file(place: str, *, is_shared: bool = False) -> ModuleType:
@@ -280,8 +354,9 @@ def module_in_file(place: str, *, is_shared: bool = False) -> ModuleType:
     if not place.endswith(".py"):
         reject("protocol", place, "a file whose name ends with .py in lower case: rename it")
     file = file_named(place)
-    _require_protocol(place, file)
-    _require_own_neighbours(file.resolve(), set())
+    require_protocol(place, file)
+    if file.resolve() not in NAMED_FILES:
+        require_own_imports(file.resolve())
     return load_file(file, place, is_shared=is_shared)
 
 
@@ -298,8 +373,8 @@ def _class_in(module: ModuleType, place: str, path: str) -> type[Node]:
         hint = did_you_mean(path, classes)
         if "," in path:
             hint = f" (give each class its group, as in acceptor={place}:A,leader={place}:B)"
-        message = f"protocol: {place} has no class {short_repr(path)}{hint}; its nodes are {known}"
-        raise ScenarioError(message) from None
+        problem = f"{place} has no class {short_repr(path)}{hint}; its nodes are {known}"
+        raise MissingCodeError.of(problem) from None
     if not isinstance(kind, type) or not issubclass(kind, Node):
         reject("protocol", path, "a subclass of paxos_des.Node")
     _check_settings(kind)
@@ -348,169 +423,3 @@ def _check_eventually(kind: type[Node]) -> None:
             signature_of(function).bind("nodes", *further_arguments(function))
         except TypeError:
             reject(where, function.__name__, "functions of (nodes) or (nodes, seen)")
-
-
-class _StopImportError(BaseException):
-    """Ends the import of a script that runs its own protocol: by then, its classes are defined."""
-
-
-_LOADING = threading.RLock()
-_IS_IMPORTING = ContextVar("is_importing", default=False)
-_LOADED: dict[str, LoadedCode] = {}
-"""By the name of the module."""
-_ADDED: set[Path] = set()
-"""The folders from which files were loaded."""
-
-
-def stop_import() -> None:
-    """End the import of a protocol's file, if there is one. It is called before anything is run."""
-    if _IS_IMPORTING.get():
-        raise _StopImportError
-
-
-def load_file(
-    path: Path, given: str, where: str = "protocol", *, is_shared: bool = False
-) -> ModuleType:
-    """Import a file as a module, whose neighbours it may import.
-
-    If it `is_shared`, other files of its protocol may import it, and have to get the same classes.
-    """
-    with _LOADING:  # another thread must not get half of it
-        file = path.resolve()
-        _ADDED.add(file.parent)
-        if str(file.parent) not in sys.path:
-            sys.path.append(str(file.parent))
-        is_plain = is_shared and _imported_as(file.stem) == file
-        return _load_file(file.stem if is_plain else f"{path.stem} ({file})", path, given, where)
-
-
-def _imported_as(name: str) -> Path | None:
-    """Return the file that `import` gets for a name."""
-    with suppress(ImportError, ValueError):
-        if name.isidentifier() and (spec := find_spec(name)) and spec.origin:
-            return Path(spec.origin).resolve()
-    return None
-
-
-def _load_file(name: str, path: Path, given: str, where: str) -> ModuleType:
-    if name in sys.modules:
-        return sys.modules[name]
-    spec = spec_from_file_location(name, path)
-    assert spec is not None, path
-    assert spec.loader is not None, path
-    modules_before = set(sys.modules)
-    module = sys.modules[name] = module_from_spec(spec)
-    importing = _IS_IMPORTING.set(True)
-    try:
-        with without_bytecode(), redirect_stdout(sys.stderr):
-            spec.loader.exec_module(module)
-    except _StopImportError:
-        pass
-    except (Exception, SystemExit) as error:
-        del sys.modules[name]
-        raise_if_from_outside(error)
-        raise not_imported(given, error, where) from error
-    finally:
-        _IS_IMPORTING.reset(importing)
-    code = LoadedCode(name, modules_before, None if name.isidentifier() else path.resolve())
-    if name in _LOADED:
-        code.inherit(_LOADED[name])
-    _LOADED[name] = code
-    return module
-
-
-def loaded_code(place: str) -> list[LoadedCode]:
-    """Return what was imported for a file or module in the name of a protocol."""
-    names = [place]
-    if _LOADED and place.endswith(".py"):
-        names = _module_names(os.getcwd(), place, tuple(_FOLDERS))  # noqa: PTH109 - each run asks
-    return [_LOADED[name] for name in names if name in _LOADED]
-
-
-@lru_cache(maxsize=256)
-def _module_names(_directory: str, place: str, _folders: tuple[Path, ...]) -> list[str]:
-    """Return the names that `load_file` may give to a file."""
-    file = file_named(place).resolve()
-    private = f"{Path(place).stem} ({file})"
-    return [private, file.stem] if _imported_as(file.stem) in (file, None) else [private]
-
-
-def unload(code: LoadedCode) -> None:
-    """Forget a file, so that the next use of its name imports it again."""
-    with _LOADING:
-        module = sys.modules.pop(code.name)
-        linecache.cache.pop(str(module.__file__), None)
-        for key in [key for key, (home, _) in _IMPORTED.items() if home is module]:
-            del _IMPORTED[key]
-        for name in [name for name, kind in _KINDS.items() if kind.__module__ == code.name]:
-            del _KINDS[name]
-
-
-def _import(name: str) -> ModuleType:
-    if str(Path.cwd()) not in sys.path:
-        sys.path.append(str(Path.cwd()))
-    if name in sys.modules:
-        return sys.modules[name]
-    try:
-        spec = find_spec(name)
-        if spec is not None and spec.origin is not None:
-            _require_protocol(name, Path(spec.origin))
-        modules_before = set(sys.modules)
-        with without_bytecode(), redirect_stdout(sys.stderr):
-            module = import_module(name)
-    except ScenarioError:
-        raise
-    except (Exception, SystemExit) as error:
-        raise_if_from_outside(error)
-        raise not_imported(name, error) from error
-    _LOADED[name] = LoadedCode(name, modules_before, None)
-    return module
-
-
-def _require_protocol(name: str, path: Path) -> None:
-    """Refuse a file that defines no protocol, without running it: a failure file may name any."""
-    if not path.is_file():
-        message = f"protocol: no such file: {describe_input(name)}"
-        raise ScenarioError(message)
-    source = _source_of(path, f"protocol: {name}")
-    if b"\0" in source:  # Python reads neither UTF-16 nor UTF-32
-        message = f"protocol: {name}: expected Python code, got null bytes: save it as UTF-8"
-        raise ScenarioError(message)
-    beside = re.findall(rb"(?:^|[\r\n])(?:from|import) (\w+)", source)
-    files = (path.with_name(f"{module.decode()}.py") for module in beside)
-    uses_us = any(b"paxos_des" in _source_of(one, str(one)) for one in files if one.is_file())
-    if b"paxos_des" not in source and not uses_us:
-        advice = ": wrap your SimPy model in a Node (docs/simpy.md)" if b"simpy" in source else ""
-        reject("protocol", name, f"a file that imports paxos_des{advice}")
-
-
-def _source_of(path: Path, where: str) -> bytes:
-    """Return the bytes of a file. Python decodes them, by the encoding that the file declares."""
-    try:
-        return read_bytes(path, where, BYTES_MAX).removeprefix(BOM_UTF8)
-    except FailureError as error:
-        raise ScenarioError(str(error)) from None
-
-
-def _require_own_neighbours(path: Path, seen: set[Path]) -> None:
-    """Refuse a file whose imports lead to the folder of an earlier protocol, and not to its own."""
-    seen.add(path)
-    for name in re.findall(rb"^\s*(?:from|import) (\w+)", path.read_bytes(), re.MULTILINE):
-        own = path.with_name(f"{name.decode()}.py")
-        if own in seen or not own.is_file():
-            continue
-        other = _imported_as(own.stem) or own
-        if other.parent in _ADDED and other.is_file() and other.read_bytes() != own.read_bytes():
-            message = f"protocol: one process cannot import both {other} and {own}: rename one"
-            raise ScenarioError(message)
-        _require_own_neighbours(own, seen)
-
-
-def not_imported(name: str, error: BaseException, where: str = "protocol") -> ScenarioError:
-    why = printable(shorten(f"{type(error).__name__}: {error}", 400))
-    problem = f"{where}: cannot import {describe_input(name)} ({why})"
-    package = (error.name or "") if type(error) is ModuleNotFoundError else ""
-    is_library = package.isidentifier() and package not in sys.stdlib_module_names
-    if is_library and package != name.partition(".")[0]:  # else, the name may be misspelt
-        return MissingLibraryError.of(problem, package)
-    return ScenarioError(problem)

@@ -1,20 +1,26 @@
 """The key `protocol`. A file alone, such as `mine.py`, names its protocol if it has only one.
 
-A file name is enough if the file defines only one node class, or one subclass each of `Acceptor`
-and `Leader`. A base class is not counted if it is abstract, has no handlers, or has a name starting
-with `_`.
+A file name is enough if the file defines only one node class, one subclass each of `Acceptor` and
+`Leader`, or the roles of one protocol, which become its groups. A base class is not counted if it
+is abstract, has no handlers, or has a name starting with `_`.
 """
 
+import re
 from inspect import isabstract
+from itertools import permutations
 from types import ModuleType
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
-from paxos_des.scenario.own_protocol import is_bare_file, module_in_file, name_of
+from paxos_des.node.runtime.own_methods import calls, eventually_of, serves_requests
+from paxos_des.scenario.own_protocol import class_names, is_bare_file, module_in_file, name_of
 from paxos_des.scenario.parse import WrittenAs, text
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.support.shell_words import quote_word, with_slashes
+
+_SUPPORTING_ROLES = frozenset(("Acceptor", "Learner", "Follower", "Backup", "Participant"))
+"""A class with one of these names is not a protocol on its own."""
 
 
 def protocol_name(found: object, where: str) -> str:
@@ -30,7 +36,7 @@ AnyProtocol = WrittenAs[str, "text", protocol_name]
 
 
 def _protocol_in_file(file: str, where: str) -> str:
-    """Import a file, and return the name of its only class, or of its two roles of Paxos."""
+    """Import a file, and return the name of its only class, its roles of Paxos or its groups."""
     classes = _node_classes(module_in_file(file))
     if not classes:
         message = f"{where}: {file} has no subclass of paxos_des.Node"
@@ -46,10 +52,40 @@ def _protocol_in_file(file: str, where: str) -> str:
     groups = _groups_of(classes) if None in by_role else by_role
     if len(groups) > 1:
         together = ",".join(f"{group}={file}:{name}" for group, name in groups.items())
+        is_whole = by_role.keys() == {None} and len(class_names(together)) == len(classes)
+        if is_whole and _are_roles(classes):
+            return together
         option = f"--protocol {quote_word(together)}"
         advice = f"for a group of nodes of each kind, use {option} (or {advice})"
     message = f"{where}: {file} has the classes {', '.join(classes)}: {advice}"
     raise ScenarioError(message)
+
+
+def _are_roles(classes: dict[str, type[Node]]) -> bool:
+    """Return whether some classes are clearly parts of one protocol. A cluster that mixed
+    alternatives would give false violations, so any doubt counts against them.
+    """
+    for name, other in permutations(classes, 2):
+        words = re.findall("[A-Z][a-z]+", name)
+        if any(word in other for word in (name, *words)):  # as in Acceptor and BuggyAcceptor
+            return False
+    if sum(kind.on_request is not Node.on_request for kind in classes.values()) > 1:
+        return False
+    match [kind for name, kind in classes.items() if name not in _SUPPORTING_ROLES]:
+        case [] | [_]:
+            return True
+        case [first, second]:
+            shared = set(first.__mro__).intersection(second.__mro__)
+            if any(issubclass(base, Node) and not is_of_package(base) for base in shared):
+                return False
+            return sum(map(_has_outcome, classes.values())) == 1
+    return False
+
+
+def _has_outcome(kind: type[Node]) -> bool:
+    """Return whether a class gives the checks something to judge, as each whole protocol does."""
+    has_checks = bool(kind.invariants or eventually_of(kind))
+    return has_checks or serves_requests(kind) or calls(kind, "learned")
 
 
 def _groups_of(classes: dict[str, type[Node]]) -> dict[str | None, str]:

@@ -13,12 +13,9 @@ from typing import Any
 from paxos_des.errors import ScenarioError, describe_input, mismatch, raise_if_from_outside
 from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node import Node
-from paxos_des.scenario.own_protocol import (
-    class_names,
-    kinds_of,
-    not_imported,
-)
+from paxos_des.scenario.own_protocol import class_names, kinds_of
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol_files import not_imported
 from paxos_des.support.lazy_imports import lazy_getattr
 
 DEFAULT_PROTOCOL = "multi-paxos"
@@ -101,7 +98,8 @@ def protocol_named(name: str) -> ProtocolDefinition:
         hint = did_you_mean(name[:100], _PROTOCOLS)
         known = sorted(_PROTOCOLS, key=lambda one: (one != DEFAULT_PROTOCOL, one))
         some = ", ".join(known[:_NAMES_SHOWN]) + (", …" if len(known) > _NAMES_SHOWN else "")
-        message = f"unknown protocol {describe_input(name)}{hint}; known are FILE.py:Class, {some}"
+        some = f"FILE.py:Class, MODULE:Class, {some}"
+        message = f"unknown protocol {describe_input(name)}{hint}; known are {some}"
         raise ScenarioError(message)
     return found
 

@@ -65,11 +65,12 @@ _IMPORTS = _Imports()
 
 @lru_cache(maxsize=4)  # each variant of a scenario asks, and there are a thousand modules
 def _user_modules(homes: frozenset[str], _imports: object) -> dict[str, ModuleType]:
-    found = {}
+    found: dict[str, ModuleType] = {}
     for name, module in tuple(sys.modules.items()):
         file = getattr(module, "__file__", None) or ""
         if name in homes or (file.endswith(".py") and not is_installed(file)):
-            found[file] = module
+            is_taken = getattr(found.get(file), "__name__", "") in homes  # by another version
+            found[file] = found[file] if is_taken else module
     return found
 
 

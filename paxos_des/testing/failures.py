@@ -4,6 +4,7 @@ import os
 import sys
 from pathlib import Path
 
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
 from paxos_des.report.failure_text import replay_rows, summary_of_file
 from paxos_des.search.failures import Failure
@@ -11,7 +12,7 @@ from paxos_des.search.failures.failure import OBSOLETE
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.shell_commands import path_word, shell_command
 from paxos_des.search.failures.tokens import is_token
-from paxos_des.search.fixes.verdict import is_obsolete, replay_failure
+from paxos_des.search.fixes.verdict import is_obsolete, replay_failure, with_current_classes
 from paxos_des.support.file_kinds import files_in
 from paxos_des.support.first_release import old_names
 
@@ -23,14 +24,16 @@ def assert_fixed(path: Failure | Run | str | Path, *, trust: bool = False) -> No
 
     For `trust`, see `Failure.load`. Files next to the calling test are always trusted.
     """
+    caller = sys._getframe(1)
     if not isinstance(path, str | os.PathLike):
-        _assert_fixed(as_failure(path), None)
+        _assert_fixed(with_current_classes(as_failure(path), caller), None)
         return
-    test = sys._getframe(1).f_globals.get("__file__")
+    test = caller.f_globals.get("__file__")
     for name in files_in(os.fspath(path), "failure"):
         is_file = not is_token(name) and os.path.lexists(name)
         is_beside = is_file and test and Path(test).resolve().parent == Path(name).resolve().parent
-        _assert_fixed(as_failure(name, trust=trust or bool(is_beside)), name)
+        failure = as_failure(name, trust=trust or bool(is_beside))
+        _assert_fixed(with_current_classes(failure, caller), name)
 
 
 def _assert_fixed(failure: Failure, name: str | None) -> None:
@@ -39,7 +42,8 @@ def _assert_fixed(failure: Failure, name: str | None) -> None:
         return
     if (stuck := replayed.stuck) is not None:
         command = f"\nTo see this run: {shown}" if (shown := stuck.command) else ""
-        message = f"{replayed.reason}\n\n{stuck.run().explain()}{command}"
+        with quiet_nodes():
+            message = f"{replayed.reason}\n\n{stuck.run().explain()}{command}"
         raise AssertionError(message)
     commands = "\n".join(replay_rows(failure, name) if name else ())
     told = replayed.similar or replayed.other or failure

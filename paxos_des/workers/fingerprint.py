@@ -45,6 +45,9 @@ class Fingerprint:
     modules
         The user's modules that contain it, by name. Those in `homes` are the user's even if they
         are installed.
+    definitions
+        The top-level classes and functions that it uses, by module and name. `pickle` looks for
+        them there.
     whole
         The names of the modules of which it may use anything.
     packages
@@ -56,6 +59,7 @@ class Fingerprint:
         self, objects: object, homes: Collection[str] = (), hosted: Collection[str] = ()
     ) -> None:
         self.modules: dict[str, ModuleType] = {}
+        self.definitions: dict[str, dict[str, Any]] = {}
         self.whole: set[str] = set()
         self.packages = set(hosted)
         self._homes, self._hosted = homes, hosted
@@ -73,8 +77,15 @@ class Fingerprint:
                 parts = list(self._parts(one))
                 text = f"{type(one).__name__} {len(parts)}"
                 todo += parts
+                if isinstance(one, type | FunctionType):
+                    self._note_definition(one)
             digest.update(f"{text},".encode())
         self.digest = digest.hexdigest()
+
+    def _note_definition(self, code: type | FunctionType) -> None:
+        module = self.modules.get(code.__module__)
+        if module is not None and vars(module).get(code.__name__) is code:
+            self.definitions.setdefault(code.__module__, {})[code.__name__] = code
 
     def _parts(self, one: Any) -> Iterator[object]:  # noqa: ANN401 - any object of the user
         if type(one) in (list, tuple):

@@ -27,6 +27,7 @@ from paxos_des.errors import (
     ScenarioError,
     raise_if_from_outside,
 )
+from paxos_des.scenario.loaded_code import add_missing_packages
 from paxos_des.scenario.protocols import defining_module, protocol_named, standing_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, homes_of, is_installed, package_hash
@@ -67,7 +68,7 @@ class Shipment(NamedTuple):
 
 class _Code(NamedTuple):
     modules: dict[str, ModuleType]
-    names: dict[str, dict[str, Any]]  # of the modules that are needed whole
+    names: dict[str, dict[str, Any]]  # by module: its definitions that are used, or all its names
     lines: dict[str, list[str]]  # by file, for the messages of exceptions
     protocols: list[tuple[Any, str]]  # each with the module that registers it
     probes: list[tuple[dict[str, Any], str | None]]  # scenarios, with the digests that they had
@@ -113,7 +114,7 @@ def _pack(key: str, function: Function, scenarios: Collection[Scenario]) -> Ship
     files = filter(None, (getattr(one, "__file__", None) for one in found.modules.values()))
     code = _Code(
         found.modules,
-        {name: namespace_of(found.modules[name]) for name in found.whole},
+        found.definitions | {name: namespace_of(found.modules[name]) for name in found.whole},
         {name: linecache.getlines(name) for name in files},
         [(protocol_named(name), defining_module(name)) for name in protocols if homes_of(name)],
         probes,
@@ -193,6 +194,7 @@ def _installed(code: _Code) -> Iterator[None]:
     """Let the code stand in for the modules and protocols that the worker has under its names."""
     before = dict(sys.modules)
     sys.modules.update(code.modules)
+    added = set(code.modules).union(*map(add_missing_packages, code.modules))
     linecache.cache.update({file: (0, None, lines, file) for file, lines in code.lines.items()})
     try:
         with ExitStack() as stack:
@@ -202,6 +204,6 @@ def _installed(code: _Code) -> Iterator[None]:
     finally:
         for name in sys.modules.copy().keys() - before.keys():
             file = getattr(sys.modules[name], "__file__", None) or ""
-            if name in code.modules or (file.endswith(".py") and not is_installed(file)):
+            if name in added or (file.endswith(".py") and not is_installed(file)):
                 del sys.modules[name]  # the next client may have other code under this name
         sys.modules.update({name: before[name] for name in code.modules if name in before})

@@ -69,6 +69,70 @@ def test_a_file_with_several_groups_is_refused_with_an_option_that_works(names):
     assert tuple(one.__name__ for one in Scenario(protocol=protocol).definition.classes) == names
 
 
+BODIES = {
+    "serves": "def on_request(self, request): self.reply(request)",
+    "waits": "def run(self): self.reply((yield self.receive(Request))[1])",
+    "learns": "def on_start(self): self.learned(0, 1)",
+    "helps": "def on_message(self, sender, message): pass",
+    "is_empty": "pass",
+}
+
+
+def write_classes(described):
+    source = "from paxos_des import Node, Request\n"
+    for name, body in map(str.split, described.split(", ")):
+        source += f"class {name}{'' if '(' in name else '(Node)'}:\n    {BODIES[body]}\n"
+    write(source)
+
+
+@pytest.mark.parametrize(
+    ("classes", "groups"),
+    [
+        ("Acceptor helps, Leader serves", "acceptor leader"),
+        ("Leader waits, Acceptor learns", "leader acceptor"),
+        ("Proposer helps, Acceptor helps, Learner learns", "proposer acceptor learner"),
+        ("Replica serves, Leader helps, Acceptor helps", "replica leader acceptor"),
+        ("Front serves, Cache helps", "front cache"),
+        ("Base is_empty, Leader(Base) serves, Acceptor(Base) helps", "leader acceptor"),
+    ],
+)
+def test_the_roles_of_one_protocol_become_groups(classes, groups):
+    write_classes(classes)
+
+    assert list(Scenario(protocol="mine.py").groups) == groups.split()
+
+
+@pytest.mark.parametrize(
+    "classes",
+    [
+        "Raft serves, Zab waits",
+        "Raft waits, Zab waits",
+        "Bully learns, Ring learns",
+        "Bully helps, Ring helps",
+        "Leader serves, Acceptor serves",
+        "Leader serves, Acceptor helps, Acceptor2 helps",
+        "Leader serves, Strict helps, Lax helps",
+        "Raft serves, Learner(Raft) learns",
+        "Raft serves, Proposer helps, Acceptor helps, Learner learns",
+        "_Base helps, Fast(_Base) serves, Slow(_Base) helps",
+    ],
+)
+def test_classes_that_may_be_alternatives_are_never_mixed(classes):
+    write_classes(classes)
+
+    assert_refuses("name one", in_process("run", "mine.py"))
+
+
+@pytest.mark.parametrize("command", ["run", "explore", "fuzz --seeds 1", "run own --protocol"])
+def test_a_command_prints_the_groups_that_it_has_chosen(command):
+    write_classes("Leader serves, Acceptor learns")
+
+    code, _, said = in_process(*command.split(), "mine.py")
+
+    assert code == 0
+    assert said.count("leader=mine.py:Leader,acceptor=mine.py:Acceptor") == 1
+
+
 def rows_of_search(source, *options):
     write(NODE + source)
     return in_process("fuzz", "mine.py", "--seeds", "5", "--jobs", "1", "--no-shrink", *options)[1]

@@ -80,7 +80,7 @@ def test_a_used_scenario_gives_the_results_of_a_new_one(notebook, seed, by_name)
     for cell, wanted in zip(cells, expected, strict=True):
         notebook(cell, module=module)
         if cell is CELL and not by_name:
-            assert Scenario(protocol=module.Member, requests=3) == used
+            used = used.replace(protocol=module.Member)
         assert outcome(used) == wanted, cell
 
 

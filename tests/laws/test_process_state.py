@@ -98,15 +98,14 @@ def test_an_edited_neighbour_gets_a_warning_until_it_is_reloaded(file):
     assert simulate(Scenario(protocol=file.name)).verdict == "violated"
 
 
-def test_a_scenario_warns_if_its_class_was_defined_again():
+def test_a_scenario_keeps_a_class_that_was_defined_again():
     names, scenarios = {"__name__": "cells_in_a_loop"}, []
     for value in VALUES.values():
         exec(CODE.format(value), names)  # noqa: S102 - our own code
         scenarios.append(Scenario(protocol=names["Member"]))
 
     assert simulate(scenarios[1]).verdict == "violated"
-    with pytest.warns(InputWarning, match="a newer class named Member"):
-        simulate(scenarios[0])
+    assert simulate(scenarios[0]).ok
 
 
 class Quiet(Node):

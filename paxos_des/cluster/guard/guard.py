@@ -17,12 +17,13 @@ a node violates `no-exceptions`.
 
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from threading import get_ident
 from types import FrameType
 
 from paxos_des.cluster.cluster import Cluster, forbidden_calls
+from paxos_des.cluster.guard.breakpoints import skipping_breakpoints
 from paxos_des.cluster.guard.dropped_calls import CallWatch
 from paxos_des.cluster.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
 from paxos_des.cluster.guard.frames import (
@@ -53,11 +54,15 @@ _Finding = tuple[NodeId, str, str, str, tuple[str, ...], ErrorDetails]
 
 
 @contextmanager
-def quiet_nodes() -> Iterator[None]:
-    """Drop what nodes print and log in all runs that begin here: a search has thousands."""
+def quiet_nodes(*, keeps_breakpoints: bool = False) -> Iterator[None]:
+    """Drop what nodes print and log in all runs that begin here: a search has thousands.
+
+    Breakpoints are skipped too, except in the runs that the user has asked a search or sweep for.
+    """
     token = _IS_QUIET.set(True)
     try:
-        yield
+        with nullcontext() if keeps_breakpoints else skipping_breakpoints():
+            yield
     finally:
         _IS_QUIET.reset(token)
 

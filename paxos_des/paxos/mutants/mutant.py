@@ -19,6 +19,7 @@ from paxos_des.paxos.quorum import Majority
 from paxos_des.paxos.replica import Executor, Replica
 from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.display import display_str
 
 _Replacement = TypeVar("_Replacement", bound=Callable[..., Any])
 
@@ -114,6 +115,11 @@ class Mutant:
     preset: str = "duel"
     scenario_changes: Mapping[str, object] = field(default_factory=dict)
     random_delays_only: str | None = None
+
+    _repr_pretty_ = display_str
+
+    def __str__(self) -> str:
+        return f"{self.name}: {self.summary}"
 
     @property
     def scenario(self) -> Scenario:  # the scenario in which the bug shows

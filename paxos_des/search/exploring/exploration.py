@@ -34,8 +34,8 @@ from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.untested import UntestedWarning, warn_of_unused_classes
 from paxos_des.names import NodeId, invariant_name
 from paxos_des.node.runtime.own_methods import decides_without_clients
-from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.parse import reject
+from paxos_des.scenario.protocol_files import stop_import
 from paxos_des.scenario.scenario import Scenario, pluralize, with_keywords
 from paxos_des.search.exploring.breadth_first import BreadthFirst
 from paxos_des.search.exploring.judge import Judge, ViolatedError
@@ -50,6 +50,7 @@ from paxos_des.search.exploring.scope import (
 )
 from paxos_des.search.failures import Failure
 from paxos_des.sim.trace import Trace
+from paxos_des.support.display import display_str
 
 TICKS_PER_LOOK = 500
 
@@ -88,6 +89,8 @@ class Exploration:
     steps: tuple[str, ...] = ()
     failure: Failure | None = field(default=None, repr=False)
 
+    _repr_pretty_ = display_str
+
     def __str__(self) -> str:
         return f"{self.verdict}: {self.reason}\n{pluralize(self.states, 'state')} of {self.scope}"
 
@@ -104,6 +107,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     max_seconds: float = 600,
     max_memory_mib: int = 4096,
     on_progress: Callable[[int], object] = bool,
+    **keys: object,
 ) -> Exploration:
     """Check agreement, exceptions and invariants in every schedule within the given bounds.
 
@@ -122,6 +126,8 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         CPU time and peak memory at which the search ends with the verdict "unknown".
     on_progress
         Called periodically with the number of states visited.
+    **keys
+        Scenario keys to change, such as `protocol`.
 
     Raises
     ------
@@ -129,7 +135,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         If a node reads the time, draws random numbers, or has state that cannot be compared.
     """
     stop_import()
-    scenario = with_keywords(scenario, {}, explore)
+    scenario = with_keywords(scenario, keys, explore)
     scope = Scope.of(scenario, Budget(crashes, timeouts, duplicates), requests, crashing)
     warn_of_unused_classes(scope.scenario)
     warn_of_ignored_faults(scenario)

@@ -13,10 +13,12 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.cluster.guard.breakpoints import skipping_breakpoints
 from paxos_des.cluster.overrides import read_schedule
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, raise_if_from_outside
-from paxos_des.scenario.own_protocol import folders_searched, search_in
+from paxos_des.scenario.loaded_code import add_missing_packages, bind_to_package, rename_module
+from paxos_des.scenario.own_protocol import folders_searched, has_suffix, search_in
 from paxos_des.scenario.protocols import defining_module, import_plugins, protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
@@ -54,6 +56,7 @@ class RunRequest(msgspec.Struct, frozen=True):
         overrides = [override.to_dict() for override in schedule]
         return cls(scenario.to_dict(), seed, overrides, checks)
 
+    @skipping_breakpoints()
     def run(self) -> Run:
         scenario = Scenario.from_dict(self.scenario, where="scenario")
         return simulate(
@@ -87,7 +90,8 @@ class FreshProcess:
         if _IS_FRESH.get():  # importing the protocol starts a search, which would import it again
             sys.exit()
         module = defining_module(self._protocol)
-        start = json.dumps([sys.path, module, self._protocol, folders_searched()])
+        homes = [kind.__module__ for kind in protocol_named(self._protocol).classes]
+        start = json.dumps([sys.path, module, self._protocol, folders_searched(), homes])
         self._process = Popen(  # noqa: S603 - it is this Python
             [sys.executable, "-c", _START, start],
             stdin=PIPE,
@@ -100,6 +104,8 @@ class FreshProcess:
         """Repeat a run there. None if that is impossible, as the protocol is not in a file,
         or the `time_limit` ends first.
         """
+        if has_suffix(self._protocol):
+            return None
         if self._process is None:
             self.start()
         if seconds_left() < inf:
@@ -134,7 +140,20 @@ def _other_hash_seed() -> int:
 _ORDERS_WITH_0 = (False, True, True)
 
 
-def answer_requests(module: str, protocol: str, folders: list[str]) -> None:
+def _take_module_names(classes: tuple[type, ...], names: list[str]) -> None:
+    """Name the classes' modules as the other process does, such as `__main__`. A pickle contains
+    that name, so the digest may depend on it.
+    """
+    for kind, name in zip(classes, names, strict=False):
+        if (module := sys.modules.get(own := kind.__module__)) and own != name:
+            rename_module(module, name)
+            sys.modules[own] = module
+            bind_to_package(own)
+            add_missing_packages(name)
+
+
+@skipping_breakpoints()
+def answer_requests(module: str, protocol: str, folders: list[str], homes: list[str]) -> None:
     """Import a protocol, and repeat runs for another process, until it ends."""
     _IS_FRESH.set(True)
     answers = os.fdopen(os.dup(1), "wb")
@@ -143,7 +162,7 @@ def answer_requests(module: str, protocol: str, folders: list[str]) -> None:
         search_in(Path(folder))
     with suppress(InputError):  # then, no run can be repeated
         import_plugins(module, "protocol")
-        protocol_named(protocol)
+        _take_module_names(protocol_named(protocol).classes, homes)
     for line in sys.stdin.buffer:
         try:
             request = msgspec.json.decode(line, type=RunRequest)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import FailureError, describe_input, mismatch
 from paxos_des.names import did_you_mean
@@ -88,6 +89,7 @@ def _file_of(name: object) -> Path:
     return Path(name)
 
 
+@quiet_nodes()
 def _of_run(run: Run) -> Failure:
     if run.first_violation is None:
         raise FailureError(mismatch("failure", "a failed Run", f"one that is {run.verdict}"))

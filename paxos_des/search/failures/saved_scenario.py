@@ -6,13 +6,14 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from paxos_des.errors import describe_input
+from paxos_des.errors import MissingCodeError, describe_input
 from paxos_des.node import Node, Request
 from paxos_des.scenario.own_protocol import (
     ONLY_GROUP,
     class_names,
     file_named,
     is_bare_file,
+    kinds_of,
     search_in,
 )
 from paxos_des.scenario.scenario import Scenario
@@ -27,8 +28,26 @@ def scenario_with_code(
     keys: Mapping[str, Any], where: str, folder: Path | None, *, trust: bool
 ) -> Scenario:
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
-    admit_code(_checked_protocol(keys, where), where, folder, trust=trust)
+    protocol = _checked_protocol(keys, where)
+    try:
+        admit_code(protocol, where, folder, trust=trust)
+        kinds_of(protocol)
+    except MissingCodeError as error:
+        raise MissingCodeError.of(error.problem, where) from None
     return Scenario.from_dict(keys, where=where)
+
+
+def advice_after_move(protocol: str, *, is_file: bool) -> str:
+    """Return the sentences that say how to point a failure file or a token at its code."""
+    groups = [group for group in class_names(protocol) if group != ONLY_GROUP]
+    name = ",".join(f"{group}=FILE.py:Class" for group in groups) or "FILE.py:Class"
+    option = f"pass --protocol {name} to `paxos-des replay`"
+    if not is_file:
+        return f". If the code has a new place or name, {option}"
+    return (
+        '. If the code has a new place or name, update both "protocol" entries in this failure '
+        f"file, which also repairs its regression test. For a single replay, {option}"
+    )
 
 
 @contextmanager

@@ -18,6 +18,7 @@ from pathlib import Path
 import msgspec
 
 from paxos_des.checks.check import details_in
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.errors import FailureError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import with_code
@@ -117,7 +118,8 @@ def failure_of(
     failure = Failure.from_dict(with_code(document, code or {}), f"{PREFIX}…", trust=trust)
     if failure.message:
         return failure
-    run = failure.replay()
+    with quiet_nodes():
+        run = failure.replay()
     violation = run.first_violation
     if violation is None or not (failure._details is None or is_same_bug(violation, failure)):
         return failure

@@ -14,13 +14,24 @@ from importlib.util import find_spec
 from os.path import isfile
 from pathlib import Path
 
-from paxos_des.errors import FailureError, describe_input
-from paxos_des.scenario.own_protocol import class_names, file_named, is_loaded, search_in
+from paxos_des.errors import FailureError, MissingCodeError, describe_input
+from paxos_des.scenario.own_protocol import (
+    class_names,
+    file_named,
+    is_loaded,
+    outer_name,
+    search_in,
+)
+from paxos_des.scenario.project_layout import (
+    package_files,
+    package_root,
+    project_folders,
+    project_root,
+)
 from paxos_des.support.files import read_bytes, short_path
 
 IMPORTS = logging.getLogger("paxos_des.imports")
 """Tells which files are imported, at the level INFO."""
-_ROOT_MARKS = (".git", "pyproject.toml")
 _REEXPORTS_MAX = 3
 
 
@@ -49,10 +60,19 @@ def needs_trust(protocol: str, folder: Path | None) -> bool:
 
 def _admit(name: str, where: str, folder: Path | None, *, trust: bool) -> Path | None:
     file, start = _locate(name, folder)
+    place, _, path = name.rpartition(":")
     if file is None and start is not None:
         return None  # the loader says that there is no such file
-    objection = None if trust else _objection(name, file, start, folder)
-    if objection is not None:
+    if place == "__main__":
+        problem = f"the class {describe_input(path)} was defined in a notebook or at a prompt"
+        raise MissingCodeError.of(problem)
+    if file is None and not trust:
+        problem = f"cannot find the module {describe_input(place)} from this directory"
+        raise MissingCodeError.of(problem)
+    if file is not None and not trust and (objection := _objection(name, file, start, folder)):
+        if not _may_bind(file, outer_name(name)):
+            problem = f"{_shown(file)} has no class {describe_input(path)}"
+            raise MissingCodeError.of(problem)
         message = f"{where}: {objection}; to import it anyway, add --trust (in Python: trust=True)"
         raise UntrustedCodeError(message)
     if start is not None and start != Path.cwd():
@@ -72,35 +92,42 @@ def _locate(name: str, folder: Path | None) -> tuple[Path | None, Path | None]:
     return file if isfile(file) else None, Path.cwd()  # noqa: PTH113 - likewise
 
 
-def _objection(name: str, file: Path | None, start: Path | None, folder: Path | None) -> str | None:
+def _objection(name: str, file: Path, start: Path | None, folder: Path | None) -> str | None:
     """Return why the source of a class is not imported; None if it is."""
-    place, _, path = name.rpartition(":")
-    if file is None:
-        return (
-            f"cannot find the module {describe_input(place)}: run this in the directory that "
-            "contains it"
-        )
-    if start is not None and not _is_in_project(file, start, folder):
-        is_beside = start != Path.cwd()
-        why = "was found only beside or above this file" if is_beside else "is outside your project"
-        return f"its code {_shown(file)} {why}"
-    if not _defines(file, path.partition(".")[0], _REEXPORTS_MAX):
-        return f"{_shown(file)} does not define the class {describe_input(path)}"
+    for code in (file, *package_files(file.resolve(), package_root(file.resolve()))):
+        if start is not None and not _is_in_project(code, start, folder):
+            beside = "was found only beside or above this file"
+            why = "is outside your project" if start == Path.cwd() else beside
+            return f"its code {_shown(code)} {why}"
+    if not _defines(file, outer_name(name), _REEXPORTS_MAX):
+        return f"{_shown(file)} does not define the class {describe_input(outer_name(name))}"
     return None
+
+
+def _may_bind(file: Path, name: str) -> bool:
+    """Return whether any statement in a file could define this name, so that trust may help."""
+    try:
+        module = ast.parse(read_bytes(file, _shown(file)))
+    except (SyntaxError, ValueError):
+        return True
+    for node in ast.walk(module):
+        match node:
+            case ast.ClassDef(name=bound) | ast.Name(id=bound, ctx=ast.Store()) if bound == name:
+                return True
+            case ast.alias() if name == (node.asname or node.name):
+                return True
+            case ast.Name(id="globals"):
+                return True
+    return _defines(file, name, _REEXPORTS_MAX)
 
 
 def _is_in_project(file: Path, start: Path, folder: Path | None) -> bool:
     here, home = Path.cwd(), file.parent.resolve()
     if not here.is_relative_to(start):
         return False  # only the place of the failure leads to it
-    roots = (
-        one
-        for one in (here, *here.parents)
-        if any((one / mark).exists() for mark in _ROOT_MARKS) and one != Path.home()
-    )
     # After `fuzz --out found; cd found`, the code is above the current folder.
     is_above = home in here.parents and folder is not None and folder.is_relative_to(here)
-    return is_above or home.is_relative_to(next(roots, here))
+    return is_above or home.is_relative_to(project_root(here) or here)
 
 
 def _source_of_module(name: str) -> Path | None:
@@ -112,7 +139,8 @@ def _source_of_module(name: str) -> Path | None:
         origin = getattr(sys.modules[name], "__file__", None)
     else:
         try:
-            spec = find_spec(first) or PathFinder.find_spec(first, [str(Path.cwd())])
+            folders = [str(path) for path in (Path.cwd(), *project_folders(Path.cwd()))]
+            spec = find_spec(first) or PathFinder.find_spec(first, folders)
         except (ImportError, ValueError):
             return None
         for part in others:
@@ -139,8 +167,9 @@ def _defines(file: Path, name: str, depth: int) -> bool:
                     return True
             case ast.ImportFrom(module=str(source), names=aliases) if depth:
                 beside = file.with_name(f"{source.rpartition('.')[2]}.py")
-                names = (one.name for one in aliases if (one.asname or one.name) == name)
-                if any(_defines(beside, one, depth - 1) for one in names):
+                names = [one.name for one in aliases if (one.asname or one.name) == name]
+                names += [name] if aliases[0].name == "*" else []
+                if beside.is_file() and any(_defines(beside, one, depth - 1) for one in names):
                     return True
     return False
 

@@ -55,6 +55,7 @@ from paxos_des.search.failures.size_limits import limit_trace
 from paxos_des.search.fixes.search_again import Searched, SeededRun, searched_scenario
 from paxos_des.search.fuzzing.strategies.many_scenarios import scripts_around
 from paxos_des.sim.describe import format_duration
+from paxos_des.support.display import display_str
 
 GROWTH = 4
 """Each repetition of a seed has so many times the horizon of the one before."""
@@ -81,6 +82,8 @@ class StuckRun:
     seed: int
     since_us: int  # the last answer
     until_us: int  # the horizon of the longest repetition
+
+    _repr_pretty_ = display_str
 
     def __str__(self) -> str:
         since, until = format_duration(self.since_us), format_duration(self.until_us)

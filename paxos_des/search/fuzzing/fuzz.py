@@ -53,7 +53,7 @@ from paxos_des.cluster.idle_settings.watch import IdleSettings
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact, warn_of_unused_classes
 from paxos_des.errors import InputError, NotSimulatedError, describe_input, mismatch
 from paxos_des.scenario.edited_files import follow_edits
-from paxos_des.scenario.own_protocol import stop_import
+from paxos_des.scenario.protocol_files import stop_import
 from paxos_des.scenario.scenario import Scenario, listing_arguments, pluralize, with_keywords
 from paxos_des.search.failures import Failure, check_size
 from paxos_des.search.fuzzing.counts import count_chunks, with_schedules_noted
@@ -192,7 +192,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         is_default=is_default,
     )
     with ExitStack() as stack:
-        stack.enter_context(quiet_nodes())
+        stack.enter_context(quiet_nodes(keeps_breakpoints=True))
         worker = stack.enter_context(closing(Worker(config)))
         idle = IdleSettings([worker.watch])
         idle.warn(are_runs_over=False)

@@ -55,6 +55,7 @@ from paxos_des.search.shrinking.oracle import (
 )
 from paxos_des.search.shrinking.pass_order import Shrinker
 from paxos_des.sim.choices import Choice
+from paxos_des.support.display import display_str
 from paxos_des.support.time_limit import TimeIsUp, time_limit
 
 CORE_EVENTS, CORE_EVENTS_MAX = 3_000, 100_000
@@ -88,6 +89,8 @@ class Shrunk:
     before: int
     was_interrupted: bool = False
     statistics: dict[str, PassStatistics] = field(default_factory=dict)  # by pass
+
+    _repr_pretty_ = display_str
 
     def __str__(self) -> str:
         failure, after = self.failure, pluralize(len(self.failure.schedule), "override")

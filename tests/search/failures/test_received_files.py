@@ -116,7 +116,9 @@ def test_a_module_that_does_not_define_the_class_is_not_run(name):
     Path("tool").mkdir()
     for file in ("__init__.py", "main.py"):
         Path("tool", file).write_text(GUEST)
-    assert_refuses("--trust", in_process("replay", naming(name)))
+    said = in_process("replay", naming(name))
+    assert_refuses("named.json", said)
+    assert ("--trust" in said[2]) == name.endswith((":Node", ":result"))  # the others do not exist
     assert not MARK.exists()
 
 

@@ -1,0 +1,70 @@
+"""Finds a file's package, its project and the files that it imports, without running them."""
+
+import re
+import sys
+from collections.abc import Iterator
+from os.path import isfile
+from pathlib import Path
+
+from paxos_des.names import is_of_package
+
+_ROOT_MARKS = (".git", "pyproject.toml")
+_IMPORT = re.compile(
+    r"(?:^|[\r\n;])[ \t]*(?:from +([\w.]+) +)?import\b *(\([^)]*\)|[^\r\n;#]*)",
+)
+
+
+def project_root(folder: Path) -> Path | None:
+    """Return the nearest directory with `.git` or `pyproject.toml`, other than the home."""
+    for candidate in (folder, *folder.parents):
+        if any((candidate / mark).exists() for mark in _ROOT_MARKS) and candidate != Path.home():
+            return candidate
+    return None
+
+
+def project_folders(folder: Path) -> list[Path]:
+    """Return where a test runner or an editable install would find imports from this directory."""
+    roots = dict.fromkeys(filter(None, (project_root(folder), Path.cwd())))
+    return [path for root in roots for path in (root / "src", root) if path.is_dir()]
+
+
+def package_root(file: Path) -> Path:
+    """Return the directory above a file's outermost package, or else the file's own directory."""
+    folder, project = file.parent, project_root(file.parent)
+    while folder.name.isidentifier() and (folder / "__init__.py").is_file():
+        if folder == project:
+            return folder.parent
+        folder = folder.parent
+    return folder
+
+
+def package_files(file: Path, root: Path) -> list[Path]:
+    """Return the `__init__.py` of each package between `root` and a file."""
+    files = (root / folder / "__init__.py" for folder in file.relative_to(root).parents[:-1])
+    return list(filter(Path.is_file, files))
+
+
+def imported_files(file: Path) -> Iterator[tuple[Path, Path | None]]:
+    """Yield the project's files that a file's import statements name. Each comes with the directory
+    from which its name starts, or with None if the import is relative.
+    """
+    roots = file.parent, package_root(file), *project_folders(file.parent)
+    for name in _imported_names(file.read_bytes().decode("utf-8-sig", "replace")):
+        parts = name.lstrip(".").split(".")
+        level = len(name) - len(name.lstrip("."))
+        if not level and (parts[0] in sys.stdlib_module_names or is_of_package(name)):
+            continue
+        for root in file.parents[level - 1 : level] if level else roots:
+            path = root.joinpath(*parts)
+            if found := next(filter(isfile, (path / "__init__.py", Path(f"{path}.py"))), None):
+                yield found, None if level else root
+                break
+
+
+def _imported_names(source: str) -> Iterator[str]:
+    for module, members in _IMPORT.findall(source):
+        if module:
+            yield module
+        prefix = f"{module}." if module.strip(".") else module
+        for member in re.findall(r"(?:^|[(,\n])\s*([\w.]+)", members):
+            yield prefix + member

@@ -1,0 +1,345 @@
+"""Imports the file or module that a protocol names.
+
+A file gets the name that `import` would give it, as part of its package if it has one. If that
+import fails, as it does for a script that its neighbours import in a cycle, the file is loaded on
+its own. Directories are only appended to `sys.path`, so a user's `queue.py` hides no other module.
+"""
+
+import sys
+import threading
+from codecs import BOM_UTF8
+from collections.abc import Iterator
+from contextlib import redirect_stdout, suppress
+from contextvars import ContextVar
+from importlib import import_module, invalidate_caches
+from importlib.util import find_spec, module_from_spec
+from pathlib import Path
+from textwrap import shorten
+from types import ModuleType
+
+from paxos_des.errors import (
+    INSTALLED,
+    FailureError,
+    MissingCodeError,
+    ScenarioError,
+    describe_input,
+    printable,
+    raise_if_from_outside,
+)
+from paxos_des.scenario.loaded_code import (
+    NAMED_FILES,
+    SOURCES,
+    bind_to_package,
+    file_of_module,
+    forget_module,
+    note_named_file,
+    rename_module,
+    spare_name,
+    spec_of_file,
+    unload,
+    watch_sources,
+)
+from paxos_des.scenario.parse import BYTES_MAX, reject
+from paxos_des.scenario.project_layout import imported_files, package_root, project_folders
+from paxos_des.support.extras import MissingLibraryError
+from paxos_des.support.files import read_bytes
+from paxos_des.support.lazy_imports import IMPORTED_AT_S, without_bytecode
+
+
+class _StopImportError(BaseException):
+    """Ends the import of a script that runs its own protocol: by then, its classes are defined."""
+
+
+LOADING = threading.RLock()
+_IS_IMPORTING = ContextVar("is_importing", default=False)
+_HOMES: set[Path] = set()
+"""The directories from which files were loaded."""
+_FALLBACKS: set[str] = set()
+"""The project directories that we have added to `sys.path`. They stay behind the `_HOMES`."""
+
+
+def stop_import() -> None:
+    """End the import of a protocol's file, if there is one. It is called before anything is run."""
+    if _IS_IMPORTING.get():
+        advice = 'it simulates when it is imported: put that under if __name__ == "__main__"'
+        raise _StopImportError(advice)
+
+
+def load_file(
+    path: Path, given: str, where: str = "protocol", *, is_shared: bool = False
+) -> ModuleType:
+    """Import a file. If the user has imported what may be an older version, the result is a copy.
+
+    If it `is_shared`, other files of its protocol may import it, and have to get the same classes.
+    """
+    with LOADING:  # another thread must not get half of it
+        file = path.resolve()
+        if (known := NAMED_FILES.get(file)) and sys.modules.get(known.__name__) is known:
+            is_copy = file.stem.isidentifier() and "-" in known.__name__
+            if not (is_shared and is_copy and _imported_as(file.stem) == file):
+                return known
+        roots = _prepare_roots(file)
+        errors: list[BaseException] = []
+        alone: list[BaseException] = []  # these errors only say that the file needs its package
+        for root in roots:
+            before = sys.modules.copy()
+            try:
+                module = _load_from(root, file, is_shared=is_shared)
+            except (Exception, SystemExit, _StopImportError) as error:  # noqa: BLE001 - reported below
+                raise_if_from_outside(error)
+                if root in (file.parent, None) and _lacks_package(error, file):
+                    alone.append(error)
+                else:
+                    errors.append(error)
+                _discard_imports(before, file, root)
+                if not _may_depend_on_name(error, root, file):
+                    break
+            else:
+                return _adopt(module, file, before)
+        cause = (errors or alone)[0]
+        raise not_imported(given, cause, where) from cause
+
+
+def _prepare_roots(file: Path) -> list[Path | None]:
+    """Extend `sys.path`, and return the directories from which a file's dotted name may start, in
+    the order to try. None stands for a spare name.
+    """
+    home, root, folders = file.parent, package_root(file), project_folders(file.parent)
+    top = root / file.relative_to(root).parts[0]
+    # The directory above a package that we are inside may be outside the project.
+    _extend_path(folders if Path.cwd().is_relative_to(top) else [root, *folders], home)
+    is_hidden = _imported_as(top.name) not in (None, top / "__init__.py")  # as by raft/raft.py
+    is_plain = file_of_module(sys.modules.get(file.stem)) == file
+    roots = [home, root] if is_hidden or is_plain else [root, home]
+    for folder in filter(root.parents.__contains__, folders):  # a package may lack `__init__.py`
+        parts = home.relative_to(folder).parts
+        is_free = _imported_as(parts[0]) in (None, folder / parts[0] / "__init__.py")
+        if is_free and all(map(str.isidentifier, parts)):
+            roots.append(folder)
+    return [*dict.fromkeys(roots), None]
+
+
+def _extend_path(fallbacks: list[Path], home: Path | None = None) -> None:
+    if home is not None:
+        _HOMES.add(home)
+        if str(home) not in sys.path:
+            sys.path.append(str(home))
+        _FALLBACKS.discard(str(home))
+        for entry in [entry for entry in sys.path if entry in _FALLBACKS]:
+            if sys.path.count(entry) == 1:  # or else the user has added it too
+                sys.path.remove(entry)
+                sys.path.append(entry)
+    for entry in map(str, fallbacks):
+        if entry not in sys.path:
+            _FALLBACKS.add(entry)
+            sys.path.append(entry)
+    invalidate_caches()
+
+
+def _load_from(root: Path | None, file: Path, *, is_shared: bool) -> ModuleType:
+    name = file.stem.replace(".", "-")
+    importing = _IS_IMPORTING.set(True)
+    try:
+        with without_bytecode(), redirect_stdout(sys.stderr):
+            before = set(sys.modules)
+            if root is not None and root != file.parent:
+                top, *inner = file.parent.relative_to(root).parts
+                package = import_module(".".join((_import_package(root / top), *inner)))
+                name = f"{package.__name__}.{name}".removesuffix(".__init__")
+            if root is None or _imported_as(name) not in (None, file):
+                name = spare_name(name)
+            elif (module := sys.modules.get(name)) is not None:
+                is_usable = is_shared or name not in before or _is_current(module, file)
+                if file_of_module(module) == file and is_usable:
+                    return module
+                name = spare_name(module.__name__)
+            try:
+                return _execute(name, file)
+            except _StopImportError:
+                module = sys.modules[name]
+                if not is_shared:  # a later `import` has to run the whole file
+                    rename_module(module, spare_name(name))
+                return module
+    finally:
+        _IS_IMPORTING.reset(importing)
+
+
+def _import_package(folder: Path) -> str:
+    """Import a top-level package, even if `sys.path` leads elsewhere, and return its name."""
+    name, start = folder.name, folder / "__init__.py"
+    if not start.is_file():
+        return name
+    for known, module in sys.modules.copy().items():
+        is_candidate = known == name or (known.startswith(f"{name}-") and module in SOURCES)
+        if is_candidate and file_of_module(module) == start.resolve():
+            return known
+    if file_of_module(sys.modules.get(name)) == folder / f"{name}.py":
+        unload(sys.modules[name])
+    if name in sys.modules or name in sys.stdlib_module_names:
+        name = spare_name(name)
+    _execute(name, start)
+    return name
+
+
+def _execute(name: str, file: Path) -> ModuleType:
+    spec = spec_of_file(name, file)
+    assert spec.loader is not None, file
+    module = sys.modules[name] = module_from_spec(spec)
+    spec.loader.exec_module(module)
+    bind_to_package(name)
+    return module
+
+
+def _is_current(module: ModuleType, file: Path) -> bool:
+    """Return whether a file is known not to have changed since this module was imported from it."""
+    if module in SOURCES and SOURCES[module].is_ours and not SOURCES[module].is_reloaded():
+        return not SOURCES[module].is_outdated()
+    status = file.stat()
+    return max(status.st_mtime, status.st_ctime) < IMPORTED_AT_S
+
+
+def _imported_since(before: dict[str, ModuleType]) -> list[ModuleType]:
+    old = set(map(id, before.values()))
+    modules = sys.modules.copy().values()
+    return [
+        module for module in modules if id(module) not in old and isinstance(module, ModuleType)
+    ]
+
+
+def _adopt(module: ModuleType, file: Path, before: dict[str, ModuleType]) -> ModuleType:
+    """Record a successful import, and keep one module per file however its neighbours import it."""
+    imported = _imported_since(before)
+    watch_sources(module, imported)
+    note_named_file(file, module)
+    for other in imported:
+        if other is not module and other in SOURCES and SOURCES[other].file in NAMED_FILES:
+            NAMED_FILES[SOURCES[other].file] = other
+    if module.__name__.endswith(f".{file.stem}") and _imported_as(file.stem) == file:
+        sys.modules.setdefault(file.stem, module)
+    return NAMED_FILES[file]
+
+
+def _discard_imports(before: dict[str, ModuleType], file: Path, root: Path | None) -> None:
+    """Undo a failed import of a file and its package. Other modules stay, as they do in Python."""
+    names = {file.relative_to(one).parts[0] for one in (root or file.parent, package_root(file))}
+    imported = _imported_since(before)
+    broken = [module for module in imported if file_of_module(module) == file]
+    for module in imported:
+        holds_broken = any(value is one for value in vars(module).values() for one in broken)
+        top = module.__name__.partition(".")[0].partition("-")[0]
+        if module in broken or holds_broken or top in names:
+            forget_module(module)
+        else:
+            watch_sources(module, [module])
+
+
+def _may_depend_on_name(error: BaseException, root: Path | None, file: Path) -> bool:
+    """Return whether an import that has failed could succeed under another name."""
+    if root != file.parent or _lacks_package(error, file):
+        return True
+    is_of_module = isinstance(error, AttributeError) and isinstance(error.obj, ModuleType)
+    return is_of_module or type(error) is ImportError  # perhaps of a cycle
+
+
+def _lacks_package(error: BaseException, file: Path) -> bool:
+    """Return whether an error comes from a relative import, or from the file's own package name."""
+    if not isinstance(error, ImportError):
+        return False
+    return error.name is None or error.name.partition(".")[0] in file.parent.parts
+
+
+def _imported_as(name: str) -> Path | None:
+    """Return the file that `import` gets for a name."""
+    with suppress(ImportError, ValueError):
+        if name.isidentifier() and (spec := find_spec(name)) and spec.origin:
+            return Path(spec.origin).resolve()
+    return None
+
+
+def load_module(name: str) -> ModuleType:
+    """Import a protocol's module by its dotted name."""
+    _extend_path([Path.cwd(), *project_folders(Path.cwd())])
+    if name in sys.modules:
+        return sys.modules[name]
+    before = sys.modules.copy()
+    try:
+        with without_bytecode(), redirect_stdout(sys.stderr):
+            spec = find_spec(name)
+            if spec is not None and spec.origin is not None:
+                require_protocol(name, Path(spec.origin))
+            module = import_module(name)
+    except ScenarioError:
+        raise
+    except (Exception, SystemExit) as error:
+        raise_if_from_outside(error)
+        raise not_imported(name, error) from error
+    file = file_of_module(module)
+    if file is not None:
+        _adopt(module, file, before)
+    return module
+
+
+def require_protocol(name: str, path: Path) -> None:
+    """Refuse a file that defines no protocol, without running it: a failure file may name any."""
+    if not path.is_file():
+        problem = f"no such file: {describe_input(name)}"
+        raise MissingCodeError.of(problem)
+    source = _source_of(path, f"protocol: {name}")
+    if b"\0" in source:  # Python reads neither UTF-16 nor UTF-32
+        message = f"protocol: {name}: expected Python code, got null bytes: save it as UTF-8"
+        raise ScenarioError(message)
+    others = (_source_of(file, str(file)) for file, _ in _all_imports(path.resolve()))
+    if b"paxos_des" not in source and not any(b"paxos_des" in other for other in others):
+        advice = ": wrap your SimPy model in a Node (docs/simpy.md)" if b"simpy" in source else ""
+        reject("protocol", name, f"a file that imports paxos_des{advice}")
+
+
+def _source_of(path: Path, where: str) -> bytes:
+    """Return the bytes of a file. Python decodes them, by the encoding that the file declares."""
+    try:
+        return read_bytes(path, where, BYTES_MAX).removeprefix(BOM_UTF8)
+    except FailureError as error:
+        raise ScenarioError(str(error)) from None
+
+
+def _all_imports(start: Path) -> Iterator[tuple[Path, Path | None]]:
+    """Like `imported_files`, but also yield what those files import."""
+    files = [start]
+    for file in files:
+        for imported, root in imported_files(file):
+            yield imported, root
+            if imported not in files:
+                files.append(imported)
+
+
+def require_own_imports(file: Path) -> None:
+    """Refuse a file whose imports lead to another version of its project, and not to its own."""
+    for own, root in _all_imports(file):
+        if root is None or own == file:
+            continue
+        path = own.relative_to(root)
+        if (found := _imported_as(path.parts[0].removesuffix(".py"))) is None:
+            continue
+        is_package = found.name == "__init__.py"
+        other = (found.parents[1] if is_package else found.parent) / path
+        if is_package:
+            is_project = not INSTALLED.search(str(found)) and root == package_root(file)
+            is_project |= str(found.parents[1]) in _FALLBACKS
+        else:
+            is_project = found.parent in _HOMES
+            is_project |= str(found.parent) in _FALLBACKS and found.stem in sys.modules
+        if is_project and other.is_file() and other.read_bytes() != own.read_bytes():
+            message = f"protocol: one process cannot import both {other} and {own}: rename one"
+            raise ScenarioError(message)
+
+
+def not_imported(name: str, error: BaseException, where: str = "protocol") -> ScenarioError:
+    why = printable(shorten(f"{type(error).__name__}: {error}", 400))
+    problem = f"{where}: cannot import {describe_input(name)} ({why})"
+    package = (error.name or "") if type(error) is ModuleNotFoundError else ""
+    if package and f"{name}.".startswith(f"{package}.") and not name.endswith(".py"):
+        return MissingCodeError.of(problem.removeprefix(f"{where}: "), where)
+    is_library = package.isidentifier() and package not in sys.stdlib_module_names
+    if is_library and package != name.partition(".")[0]:  # else, the name may be misspelt
+        return MissingLibraryError.of(problem, package)
+    return ScenarioError(problem)

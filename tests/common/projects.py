@@ -1,0 +1,44 @@
+"""A temporary project of a user, whose modules are forgotten after the test."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from paxos_des.scenario import loaded_code, own_protocol
+
+CODE = """
+import pickle
+from paxos_des import Node
+class Note: ...
+def value(node): return {}
+class Member(Node):
+    def on_start(self):
+        self.storage["note"] = pickle.dumps(Note())
+        self.env.process(self.decide())
+    def decide(self):
+        yield self.env.timeout(0)
+        self.learned(0, value(self))
+    def on_request(self, request):
+        self.reply(request)
+"""
+CODES = {"ok": CODE.format("'the same'"), "violated": CODE.format("node.name")}
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", sys.path.copy())
+    monkeypatch.setattr(own_protocol, "_IMPORTED", {})
+    monkeypatch.setattr(own_protocol, "_KINDS", {})
+    monkeypatch.setattr(own_protocol, "_FOLDERS", [])
+    before = set(sys.modules)
+    yield tmp_path
+    for name in sorted(sys.modules.keys() - before, reverse=True):
+        if str(tmp_path) in repr(sys.modules[name]):
+            loaded_code.SOURCES.pop(sys.modules.pop(name), None)
+
+
+def write(name, text=""):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_text(text)

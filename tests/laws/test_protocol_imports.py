@@ -1,0 +1,207 @@
+"""A protocol file is an ordinary module, and naming it always runs its current code."""
+
+import importlib
+import sys
+from math import inf
+from pathlib import Path
+from random import Random
+
+import pytest
+from projects import CODES, project, write  # noqa: F401 - a fixture
+from shell import assert_refuses, in_process
+from sizes import sized
+
+from paxos_des import InputError, Scenario, simulate
+from paxos_des.scenario import protocol_files
+from paxos_des.search import replay_failure
+from paxos_des.support.text import InputWarning
+
+pytestmark = pytest.mark.usefixtures("few_similar_runs")
+
+
+def verdict(protocol):
+    return simulate(Scenario(protocol=protocol, requests=1)).verdict
+
+
+def module_of(protocol):
+    return Scenario(protocol=protocol).definition.classes[0].__module__
+
+
+@pytest.mark.parametrize(
+    ("file", "module"),
+    [("solo.py", "solo"), ("queue.py", "queue-2"), ("simpy.py", "simpy-2"), ("a.b.py", "a-b")],
+)
+def test_a_file_hides_no_module_and_keeps_its_name_when_edited(file, module):
+    for expected, code in CODES.items():
+        write(file, code)
+        assert (verdict(file), module_of(file)) == (expected, module)
+
+
+@pytest.mark.parametrize("stem", ["part", "kit"])
+@pytest.mark.parametrize("start", ["", "from .{} import Member", "from . import {}"])
+@pytest.mark.parametrize("line", ["from . import cord", "import kit.cord; kit.cord"])
+def test_a_file_in_a_package_is_reloaded(stem, start, line):
+    write("src/kit/__init__.py", start.format(stem))
+    write("src/kit/cord.py")
+    for expected, code in CODES.items():
+        write(file := f"src/kit/{stem}.py", line + code)
+        assert (verdict(file), module_of(file)) == (expected, f"kit.{stem}")
+        assert verdict(f"kit.{stem}:Member") == expected
+
+
+LAYOUTS = {
+    "plain imports": {"__init__": "", "cord": "", "part": "import cord"},
+    "no __init__": {"cord": "", "part": "from . import cord"},
+    "broken __init__": {"__init__": "import absent_library", "part": ""},
+    "simulating __init__": {"__init__": "import paxos_des; paxos_des.simulate('duel')", "part": ""},
+    "hidden package": {"__init__": "", "kit": "A = 1", "part": "from kit import A"},
+    "cycle of a script": {"cord": "from part import Note", "part": "import cord"},
+}
+
+
+@pytest.mark.parametrize("folder", [".", "kit"])
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_unusual_layouts_load(layout, folder, monkeypatch):
+    write("pyproject.toml")
+    for stem, text in LAYOUTS[layout].items():
+        write(f"kit/{stem}.py", text + CODES["ok"] * (stem == "part"))
+    monkeypatch.chdir(folder)
+
+    assert verdict(str(Path("kit/part.py").relative_to(folder))) == "ok"
+
+
+@pytest.mark.parametrize("stem", ["part", "kit"])
+@pytest.mark.parametrize(
+    ("line", "says"),
+    [
+        ("1 / 0", "ZeroDivisionError"),
+        ("from .cord import A", "cannot import name 'A'"),
+        ("from .absent import A", "kit.absent"),
+    ],
+)
+def test_an_import_error_is_the_one_that_python_would_raise(stem, line, says):
+    write("kit/__init__.py")
+    write("kit/cord.py")
+    write(file := f"kit/{stem}.py", f"from . import cord\n{line}{CODES['ok']}")
+    with pytest.raises(InputError, match=says):
+        verdict(file)
+
+    write(file, CODES["ok"])
+    assert verdict(file) == "ok"
+
+
+@pytest.mark.parametrize("seed", range(sized(ci=12, full=300)))
+def test_edits_imports_and_reloads_never_run_the_wrong_code(seed, monkeypatch):
+    choose = Random(seed).choice  # noqa: S311 - it is seeded
+    name = choose(["solo", "kit.solo"])
+    file, module, expected, imported = name.replace(".", "/") + ".py", None, "ok", None
+    write("kit/__init__.py")
+    write(file, CODES[expected])
+    monkeypatch.syspath_prepend(Path.cwd())
+    for _ in range(20):
+        match choose(["edit", "name", "name", "import"]):
+            case "edit":
+                write(file, CODES[expected := "ok" if expected != "ok" else "violated"])
+            case "name":
+                assert verdict(file) == expected
+            case "import":
+                module = importlib.reload(module or importlib.import_module(name))
+                assert importlib.import_module(name) is module
+                imported = expected
+        if module is not None:
+            assert verdict(module.Member) == imported
+
+
+@pytest.mark.parametrize("files", [("solo.py", "heir.py"), ("heir.py", "solo.py")])
+def test_a_subclass_in_another_file_follows_an_edit(files):
+    write("heir.py", "from solo import Member\nclass Variant(Member): ...")
+    for expected, code in CODES.items():
+        write("solo.py", code)
+        assert list(map(verdict, files)) == [expected] * 2
+
+
+def test_an_unchanged_file_that_the_user_imported_is_not_copied(monkeypatch):
+    write("solo.py", CODES["ok"])
+    monkeypatch.setattr(protocol_files, "IMPORTED_AT_S", inf)
+    monkeypatch.syspath_prepend(Path.cwd())
+    module = importlib.import_module("solo")
+
+    assert Scenario(protocol="solo.py").definition.classes == (module.Member,)
+
+
+def test_a_fix_in_a_copy_is_reproducible_although_it_pickles(monkeypatch):
+    write("solo.py", CODES["violated"])
+    monkeypatch.syspath_prepend(Path.cwd())
+    importlib.import_module("solo")
+    simulate(Scenario(protocol="solo.py", requests=1, disks="on")).save("failure.json")
+    write("solo.py", CODES["ok"])
+
+    assert replay_failure("failure.json").verdict == "ok"
+
+
+def test_a_replay_says_that_an_imported_class_is_outdated(monkeypatch):
+    write("solo.py", CODES["violated"])
+    monkeypatch.syspath_prepend(Path.cwd())
+    run = simulate(Scenario(protocol=importlib.import_module("solo").Member))
+    write("solo.py", CODES["ok"])
+
+    with pytest.warns(InputWarning, match="solo.py changed"):
+        replay_failure(run)
+
+
+def test_a_script_that_simulates_can_still_be_imported_whole():
+    script = "import paxos_des\nrun = paxos_des.simulate('own', protocol=Member, requests=1)"
+    write("solo.py", CODES["ok"] + script)
+
+    assert verdict("solo.py") == "ok"
+    assert importlib.import_module("solo").run.ok
+
+
+@pytest.mark.parametrize("is_reversed", [False, True])
+@pytest.mark.parametrize("base", ["rear", "kit"])
+@pytest.mark.parametrize("prefix", ["", ".", "kit."])
+def test_the_files_of_a_package_share_their_classes(is_reversed, base, prefix):
+    write("kit/__init__.py")
+    write(f"kit/{base}.py", CODES["ok"])
+    write("kit/fore.py", f"from {prefix}{base} import Member as Base\nclass Member(Base): ...")
+    names = {stem: f"kit/{stem}.py:Member" for stem in sorted(["fore", base], reverse=is_reversed)}
+    kinds = Scenario(protocol=names).definition.kinds
+
+    assert issubclass(kinds["fore"], kinds[base])
+
+
+@pytest.mark.parametrize("package", ["", "kit"])
+def test_two_packages_of_one_name_are_never_mixed(package):
+    for name, code in CODES.items():
+        write(f"{name}/kit/__init__.py")
+        write(f"{name}/kit/rear.py", code)
+        write(f"{name}/kit/part.py", f"from {package}.rear import Member")
+
+    assert verdict("ok/kit/part.py") == "ok"
+    if package:
+        assert_refuses("rename one", in_process("run", "violated/kit/part.py"))
+    else:
+        assert verdict("violated/kit/part.py") == "violated"
+
+
+def test_a_neighbour_wins_over_a_file_in_the_current_directory():
+    write("first/solo.py", CODES["ok"])
+    write("rear.py", CODES["violated"])
+    write("second/rear.py", CODES["ok"])
+    write("second/heir.py", "from rear import Member")
+
+    assert [verdict("first/solo.py"), verdict("second/heir.py")] == ["ok", "ok"]
+
+
+@pytest.mark.usefixtures("no_fresh_process")
+def test_a_package_above_the_project_needs_trust(monkeypatch):
+    write("solo.py", CODES["violated"])
+    simulate(Scenario(protocol="solo.py")).save("failure.json")
+    write("outer/__init__.py")
+    write("outer/inner/__init__.py")
+    write("outer/inner/solo.py", CODES["violated"])
+    monkeypatch.chdir("outer/inner")
+
+    assert_refuses("--trust", in_process("replay", "../../failure.json"))
+    assert "outer" not in sys.modules
+    assert in_process("replay", "../../failure.json", "--trust")[0] == 1
