@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
+from hypothesis import strategies as st
 from projects import CODES, project, write  # noqa: F401 - a fixture
 from shell import in_process
 
@@ -17,7 +18,7 @@ from paxos_des import InputError, Scenario, simulate
 from paxos_des.checks import read_history
 from paxos_des.paxos import saved_schedule
 from paxos_des.search import Failure, explore, fuzz, replay_failure, shrink
-from paxos_des.testing import assert_fixed, assert_histories_agree, assert_safe, runs
+from paxos_des.testing import assert_fixed, assert_histories_agree, assert_safe, runs, scenarios
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 SPAWNING = """
@@ -125,6 +126,23 @@ def test_the_advice_after_a_move_or_a_rename_works(old, trust):
     write(file, file.read_text().replace(old, new))
     with pytest.raises(AssertionError, match="again violated"):
         assert_fixed(file)
+
+
+def test_a_replay_saves_the_trace_of_its_violation():
+    assert in_process("replay", "ignores-accepted-values", "--trace", "trace.jsonl")[0] == 1
+    assert in_process("check", "trace.jsonl")[0] == 1
+
+
+def test_hypothesis_draws_a_parameter_of_the_protocol():
+    write("solo.py", CODES["ok"] + "    params = {'batch': 1, 'window': 1}")
+    strategy = scenarios(protocol="solo.py", params={"batch": st.integers(2, 3), "window": 5})
+
+    @settings(max_examples=2)
+    @given(strategy)
+    def test(scenario):
+        assert (scenario.params["batch"], scenario.params["window"]) in ((2, 5), (3, 5))
+
+    test()
 
 
 def check_property(scenario):

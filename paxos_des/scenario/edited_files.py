@@ -7,7 +7,14 @@ from traceback import walk_stack
 from types import FrameType
 
 from paxos_des.names import is_of_package
-from paxos_des.scenario.loaded_code import NAMED_FILES, ModuleSource, sources_used_by, unload
+from paxos_des.scenario.loaded_code import (
+    NAMED_FILES,
+    SOURCES,
+    ModuleSource,
+    hidden_file,
+    sources_used_by,
+    unload,
+)
 from paxos_des.scenario.own_protocol import class_names, is_bare_file, is_given, loaded_module
 from paxos_des.scenario.protocol_files import LOADING
 from paxos_des.support.text import warn_about_input
@@ -26,6 +33,7 @@ def follow_edits(protocol: object, caller: FrameType | None, *, may_reload: bool
     """
     if caller is None or _is_ours(caller):
         return
+    _warn_of_stale_imports(protocol)
     for name, is_alone in _names_in(protocol):
         module = loaded_module(name)
         sources = [] if module is None else sources_used_by(module)
@@ -34,8 +42,8 @@ def follow_edits(protocol: object, caller: FrameType | None, *, may_reload: bool
         is_path = is_bare_file(name) or ".py:" in name
         may_copy = is_path and is_alone and not is_given(name) and edited == sources[:1]
         if not (may_copy or all(map(_is_replaceable, edited))):
-            if is_given(name) and "IPython.extensions.autoreload" in sys.modules:
-                continue  # it may have patched the functions without reloading their module
+            if is_given(name) and _has_autoreload():
+                continue
             advice = "restart Python"
         elif _is_simulating(caller):
             advice = "pass its name again after the running search or test has ended"
@@ -48,6 +56,26 @@ def follow_edits(protocol: object, caller: FrameType | None, *, may_reload: bool
             continue
         names = ", ".join(source.file.name for source in edited)
         warn_about_input(f"{names} changed after the import, but the old code runs: {advice}")
+
+
+def _warn_of_stale_imports(protocol: object) -> None:
+    """Warn if the user's `import` may have returned a module that we had loaded earlier."""
+    if isinstance(protocol, Mapping | list | tuple):
+        for part in protocol.values() if isinstance(protocol, Mapping) else protocol:
+            _warn_of_stale_imports(part)
+    elif isinstance(protocol, type) and (module := sys.modules.get(protocol.__module__)):
+        source, start = SOURCES.get(module), f"{protocol.__name__} comes from"
+        if source is None or not source.is_ours:
+            return
+        if other := hidden_file(module.__name__):
+            warn_about_input(f"{start} {source.file}, which hides {other}: rename one")
+        elif source.is_outdated() and not _has_autoreload():
+            warn_about_input(f"{start} an old version of {source.file.name}: use importlib.reload")
+
+
+def _has_autoreload() -> bool:
+    """Return whether IPython may have patched functions without reloading their module."""
+    return "IPython.extensions.autoreload" in sys.modules
 
 
 def _is_replaceable(source: ModuleSource) -> bool:

@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Collection
 from contextlib import suppress
-from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import find_spec, spec_from_file_location
 from itertools import count
 from pathlib import Path
@@ -66,25 +66,34 @@ def file_of_module(module: object) -> Path | None:
 
 def watch_sources(module: ModuleType, imported: Collection[ModuleType] = ()) -> None:
     """Remember the source of a module, and of the user's modules that we have `imported` for it."""
-    new: dict[ModuleType, ModuleSource] = {}
-    for candidate in (module, *imported):
-        known = SOURCES.get(candidate)
-        if (known is None or known.is_reloaded()) and (file := _editable_file(candidate)):
-            is_ours = known.is_ours if known else candidate in imported
-            with suppress(OSError):
-                new[candidate] = SOURCES[candidate] = ModuleSource(candidate, file, is_ours=is_ours)
-    for source in new.values():
-        files = {file for file, _ in imported_files(source.file)}
-        parent = source.module.__name__.rpartition(".")[0]
-        source.uses = [
-            other for other in SOURCES if SOURCES[other].file in files or other.__name__ == parent
-        ]
+    known = SOURCES.get(module)
+    if not imported and ((known and not known.is_reloaded()) or not _editable_file(module)):
+        return
+    files = {other: _editable_file(other) for other in loaded_modules() if other not in RETIRED}
+    waiting = [module, *imported]
+    for candidate in waiting:
+        known, file = SOURCES.get(candidate), files.get(candidate)
+        if file is None or (known and not known.is_reloaded()):
+            continue
+        is_ours = known.is_ours if known else candidate in imported
+        with suppress(OSError):
+            source = SOURCES[candidate] = ModuleSource(candidate, file, is_ours=is_ours)
+            used = {path for path, _ in imported_files(file)}
+            parent = candidate.__name__.rpartition(".")[0]
+            for other, path in files.items():
+                if path is not None and (path in used or other.__name__ == parent):
+                    source.uses.append(other)
+            waiting.extend(other for other in source.uses if other not in SOURCES)
     if module in SOURCES:
-        SOURCES[module].uses += new
+        SOURCES[module].uses += imported
+
+
+def loaded_modules() -> list[ModuleType]:
+    return [module for module in sys.modules.copy().values() if type(module) is ModuleType]
 
 
 def _editable_file(module: ModuleType) -> Path | None:
-    name, file = str(getattr(module, "__name__", "")), str(getattr(module, "__file__", ""))
+    name, file = str(vars(module).get("__name__")), str(vars(module).get("__file__"))
     is_python = name.partition(".")[0] in sys.stdlib_module_names
     is_fixed = is_python or is_of_package(name) or INSTALLED.search(file)
     return None if is_fixed or not file.endswith(".py") else Path(file).resolve()
@@ -117,6 +126,22 @@ def unload(module: ModuleType) -> None:
             del SOURCES[user]
             RETIRED[user] = user.__name__
             rename_module(user, spare_name(user.__name__))
+
+
+def hidden_file(name: str, folders: list[str] | None = None) -> Path | None:
+    """Return the other file that `import` would find if a named file had not taken this name."""
+    source = SOURCES.get(sys.modules[name]) if name in sys.modules and "." not in name else None
+    if source is None or not source.is_ours or source.file not in NAMED_FILES:
+        return None
+    spec = PathFinder.find_spec(name, folders)
+    found = Path(spec.origin).resolve() if spec and spec.origin else None
+    return None if found == source.file else found
+
+
+def release_name(name: str, folders: list[str] | None = None) -> None:
+    """Move a named file's module aside if it hides another file."""
+    if hidden_file(name, folders):
+        rename_module(sys.modules[name], spare_name(name))
 
 
 def spare_name(name: str) -> str:

@@ -38,6 +38,17 @@ def package_root(file: Path) -> Path:
     return folder
 
 
+def import_root(file: Path) -> Path:
+    """Like `package_root`, but ignore a package that reaches beyond the current project, unless the
+    file imports from that package.
+    """
+    root, project = package_root(file), project_root(Path.cwd()) or Path.cwd()
+    if not file.is_relative_to(project) or root not in project.parents[1:]:
+        return root
+    is_needed = any(start in (None, root) for _, start in all_imports(file))
+    return root if is_needed else file.parent
+
+
 def package_files(file: Path, root: Path) -> list[Path]:
     """Return the `__init__.py` of each package between `root` and a file."""
     files = (root / folder / "__init__.py" for folder in file.relative_to(root).parents[:-1])
@@ -49,7 +60,7 @@ def imported_files(file: Path) -> Iterator[tuple[Path, Path | None]]:
     from which its name starts, or with None if the import is relative.
     """
     roots = file.parent, package_root(file), *project_folders(file.parent)
-    for name in _imported_names(file.read_bytes().decode("utf-8-sig", "replace")):
+    for name in imported_names(file):
         parts = name.lstrip(".").split(".")
         level = len(name) - len(name.lstrip("."))
         if not level and (parts[0] in sys.stdlib_module_names or is_of_package(name)):
@@ -61,7 +72,19 @@ def imported_files(file: Path) -> Iterator[tuple[Path, Path | None]]:
                 break
 
 
-def _imported_names(source: str) -> Iterator[str]:
+def all_imports(start: Path) -> Iterator[tuple[Path, Path | None]]:
+    """Like `imported_files`, but also yield what those files import."""
+    files = [start]
+    for file in files:
+        for imported, root in imported_files(file):
+            yield imported, root
+            if imported not in files:
+                files.append(imported)
+
+
+def imported_names(file: Path) -> Iterator[str]:
+    """Yield the dotted names in a file's import statements: `a` and `a.b` for `from a import b`."""
+    source = file.read_bytes().decode("utf-8-sig", "replace")
     for module, members in _IMPORT.findall(source):
         if module:
             yield module

@@ -2,17 +2,19 @@
 
 A file gets the name that `import` would give it, as part of its package if it has one. If that
 import fails, as it does for a script that its neighbours import in a cycle, the file is loaded on
-its own. Directories are only appended to `sys.path`, so a user's `queue.py` hides no other module.
+its own. Its directories are searched last, so a user's `queue.py` hides no other module.
 """
 
 import sys
 import threading
 from codecs import BOM_UTF8
-from collections.abc import Iterator
+from collections.abc import Iterable
 from contextlib import redirect_stdout, suppress
 from contextvars import ContextVar
 from importlib import import_module, invalidate_caches
+from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import find_spec, module_from_spec
+from os.path import abspath
 from pathlib import Path
 from textwrap import shorten
 from types import ModuleType
@@ -26,13 +28,16 @@ from paxos_des.errors import (
     printable,
     raise_if_from_outside,
 )
+from paxos_des.names import is_of_package
 from paxos_des.scenario.loaded_code import (
     NAMED_FILES,
     SOURCES,
     bind_to_package,
     file_of_module,
     forget_module,
+    loaded_modules,
     note_named_file,
+    release_name,
     rename_module,
     spare_name,
     spec_of_file,
@@ -40,7 +45,13 @@ from paxos_des.scenario.loaded_code import (
     watch_sources,
 )
 from paxos_des.scenario.parse import BYTES_MAX, reject
-from paxos_des.scenario.project_layout import imported_files, package_root, project_folders
+from paxos_des.scenario.project_layout import (
+    all_imports,
+    import_root,
+    imported_names,
+    package_root,
+    project_folders,
+)
 from paxos_des.support.extras import MissingLibraryError
 from paxos_des.support.files import read_bytes
 from paxos_des.support.lazy_imports import IMPORTED_AT_S, without_bytecode
@@ -54,8 +65,20 @@ LOADING = threading.RLock()
 _IS_IMPORTING = ContextVar("is_importing", default=False)
 _HOMES: set[Path] = set()
 """The directories from which files were loaded."""
-_FALLBACKS: set[str] = set()
-"""The project directories that we have added to `sys.path`. They stay behind the `_HOMES`."""
+FALLBACKS: list[str] = []
+"""The project directories to search after all of `sys.path`, the latest project's first."""
+
+
+class _FallbackFinder:
+    @staticmethod
+    def find_spec(name: str, path: object, _target: object = None) -> ModuleSpec | None:
+        return PathFinder.find_spec(name, FALLBACKS) if path is None else None
+
+
+def add_fallbacks(folders: Iterable[Path | str]) -> None:
+    FALLBACKS[:] = dict.fromkeys((*map(str, folders), *FALLBACKS))
+    if FALLBACKS and not any(isinstance(finder, _FallbackFinder) for finder in sys.meta_path):
+        sys.meta_path.append(_FallbackFinder())
 
 
 def stop_import() -> None:
@@ -78,6 +101,9 @@ def load_file(
             is_copy = file.stem.isidentifier() and "-" in known.__name__
             if not (is_shared and is_copy and _imported_as(file.stem) == file):
                 return known
+        if not file.is_file():
+            problem = f"no such file: {describe_input(given)}"
+            raise MissingCodeError.of(problem, where)
         roots = _prepare_roots(file)
         errors: list[BaseException] = []
         alone: list[BaseException] = []  # these errors only say that the file needs its package
@@ -104,36 +130,45 @@ def _prepare_roots(file: Path) -> list[Path | None]:
     """Extend `sys.path`, and return the directories from which a file's dotted name may start, in
     the order to try. None stands for a spare name.
     """
-    home, root, folders = file.parent, package_root(file), project_folders(file.parent)
+    home, root, folders = file.parent, import_root(file), project_folders(file.parent)
     top = root / file.relative_to(root).parts[0]
     # The directory above a package that we are inside may be outside the project.
-    _extend_path(folders if Path.cwd().is_relative_to(top) else [root, *folders], home)
+    _extend_path(home, folders if Path.cwd().is_relative_to(top) else [root, *folders])
+    _HOMES.add(home)
     is_hidden = _imported_as(top.name) not in (None, top / "__init__.py")  # as by raft/raft.py
     is_plain = file_of_module(sys.modules.get(file.stem)) == file
-    roots = [home, root] if is_hidden or is_plain else [root, home]
+    roots: list[Path | None] = [root, home]
+    if root == home:
+        if any(name.partition(".")[0] == file.stem for name in imported_names(file)):
+            roots = [None]  # it imports a library of its own name
+    elif is_hidden or is_plain or _is_adapter(file):
+        roots.reverse()
     for folder in filter(root.parents.__contains__, folders):  # a package may lack `__init__.py`
         parts = home.relative_to(folder).parts
         is_free = _imported_as(parts[0]) in (None, folder / parts[0] / "__init__.py")
         if is_free and all(map(str.isidentifier, parts)):
             roots.append(folder)
-    return [*dict.fromkeys(roots), None]
+    return list(dict.fromkeys((*roots, None)))
 
 
-def _extend_path(fallbacks: list[Path], home: Path | None = None) -> None:
-    if home is not None:
-        _HOMES.add(home)
-        if str(home) not in sys.path:
-            sys.path.append(str(home))
-        _FALLBACKS.discard(str(home))
-        for entry in [entry for entry in sys.path if entry in _FALLBACKS]:
-            if sys.path.count(entry) == 1:  # or else the user has added it too
-                sys.path.remove(entry)
-                sys.path.append(entry)
-    for entry in map(str, fallbacks):
-        if entry not in sys.path:
-            _FALLBACKS.add(entry)
-            sys.path.append(entry)
+def _extend_path(folder: Path, fallbacks: list[Path]) -> None:
+    if str(folder) not in sys.path:
+        sys.path.append(str(folder))
+    add_fallbacks(fallbacks)
     invalidate_caches()
+
+
+def _is_adapter(file: Path) -> bool:
+    """Return whether a file imports `Program`. Its package may then be a hosted library, whose
+    `__init__.py` is meant to run only inside a simulation.
+    """
+    for source in {file}.union(imported for imported, _ in all_imports(file)):
+        names = filter(is_of_package, imported_names(source))
+        if any(name.endswith(".Program") for name in names):
+            return True
+        if b"paxos_des.Program" in source.read_bytes():
+            return True
+    return False
 
 
 def _load_from(root: Path | None, file: Path, *, is_shared: bool) -> ModuleType:
@@ -200,10 +235,7 @@ def _is_current(module: ModuleType, file: Path) -> bool:
 
 def _imported_since(before: dict[str, ModuleType]) -> list[ModuleType]:
     old = set(map(id, before.values()))
-    modules = sys.modules.copy().values()
-    return [
-        module for module in modules if id(module) not in old and isinstance(module, ModuleType)
-    ]
+    return [module for module in loaded_modules() if id(module) not in old]
 
 
 def _adopt(module: ModuleType, file: Path, before: dict[str, ModuleType]) -> ModuleType:
@@ -229,8 +261,8 @@ def _discard_imports(before: dict[str, ModuleType], file: Path, root: Path | Non
         top = module.__name__.partition(".")[0].partition("-")[0]
         if module in broken or holds_broken or top in names:
             forget_module(module)
-        else:
-            watch_sources(module, [module])
+    if remaining := _imported_since(before):
+        watch_sources(remaining[-1], remaining)
 
 
 def _may_depend_on_name(error: BaseException, root: Path | None, file: Path) -> bool:
@@ -258,7 +290,8 @@ def _imported_as(name: str) -> Path | None:
 
 def load_module(name: str) -> ModuleType:
     """Import a protocol's module by its dotted name."""
-    _extend_path([Path.cwd(), *project_folders(Path.cwd())])
+    _extend_path(Path.cwd(), project_folders(Path.cwd()))
+    release_name(name)
     if name in sys.modules:
         return sys.modules[name]
     before = sys.modules.copy()
@@ -288,7 +321,7 @@ def require_protocol(name: str, path: Path) -> None:
     if b"\0" in source:  # Python reads neither UTF-16 nor UTF-32
         message = f"protocol: {name}: expected Python code, got null bytes: save it as UTF-8"
         raise ScenarioError(message)
-    others = (_source_of(file, str(file)) for file, _ in _all_imports(path.resolve()))
+    others = (_source_of(file, str(file)) for file, _ in all_imports(path.resolve()))
     if b"paxos_des" not in source and not any(b"paxos_des" in other for other in others):
         advice = ": wrap your SimPy model in a Node (docs/simpy.md)" if b"simpy" in source else ""
         reject("protocol", name, f"a file that imports paxos_des{advice}")
@@ -302,32 +335,24 @@ def _source_of(path: Path, where: str) -> bytes:
         raise ScenarioError(str(error)) from None
 
 
-def _all_imports(start: Path) -> Iterator[tuple[Path, Path | None]]:
-    """Like `imported_files`, but also yield what those files import."""
-    files = [start]
-    for file in files:
-        for imported, root in imported_files(file):
-            yield imported, root
-            if imported not in files:
-                files.append(imported)
-
-
 def require_own_imports(file: Path) -> None:
     """Refuse a file whose imports lead to another version of its project, and not to its own."""
-    for own, root in _all_imports(file):
+    for own, root in all_imports(file):
         if root is None or own == file:
             continue
         path = own.relative_to(root)
-        if (found := _imported_as(path.parts[0].removesuffix(".py"))) is None:
+        if (found := _imported_as(top := path.parts[0].removesuffix(".py"))) is None:
             continue
         is_package = found.name == "__init__.py"
-        other = (found.parents[1] if is_package else found.parent) / path
-        if is_package:
-            is_project = not INSTALLED.search(str(found)) and root == package_root(file)
-            is_project |= str(found.parents[1]) in _FALLBACKS
+        folder = found.parents[1] if is_package else found.parent
+        other = folder / path
+        if str(folder) in FALLBACKS and str(folder) not in map(abspath, sys.path):
+            is_project = top in sys.modules  # or else this file's directories will come first
+        elif is_package:  # a test directory may merely share its name with a library
+            is_project = root == package_root(file) and own.name != "__init__.py"
+            is_project &= not INSTALLED.search(str(found))
         else:
             is_project = found.parent in _HOMES
-            is_project |= str(found.parent) in _FALLBACKS and found.stem in sys.modules
         if is_project and other.is_file() and other.read_bytes() != own.read_bytes():
             message = f"protocol: one process cannot import both {other} and {own}: rename one"
             raise ScenarioError(message)

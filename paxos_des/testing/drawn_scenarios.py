@@ -36,9 +36,18 @@ def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
     if fixed.keys() & {"acceptors_max", "leaders_max"}:
         fixed = compat("old_strategies").without_maximums(fixed)
     follow_edits(fixed.get("protocol"), sys._getframe(1))
+    fixed = {key: _table_strategy(value) for key, value in fixed.items()}
     drawn = {key: one for key, one in fixed.items() if isinstance(one, st.SearchStrategy)}
     skip_own_constants()
     return independent(_scenarios(drawn, fixed))
+
+
+def _table_strategy(value: object) -> object:
+    """Turn a table that contains strategies, such as `params`, into a strategy."""
+    if not isinstance(value, dict):
+        return value
+    drawn = {key: part for key, part in value.items() if isinstance(part, st.SearchStrategy)}
+    return st.fixed_dictionaries(drawn).map(lambda parts: value | parts) if drawn else value
 
 
 def independent(strategy: st.SearchStrategy[Value]) -> st.SearchStrategy[Value]:

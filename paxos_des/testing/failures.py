@@ -24,6 +24,7 @@ def assert_fixed(path: Failure | Run | str | Path, *, trust: bool = False) -> No
 
     For `trust`, see `Failure.load`. Files next to the calling test are always trusted.
     """
+    __tracebackhide__ = True  # pytest shows the line of the test
     caller = sys._getframe(1)
     if not isinstance(path, str | os.PathLike):
         _assert_fixed(with_current_classes(as_failure(path), caller), None)
@@ -37,6 +38,7 @@ def assert_fixed(path: Failure | Run | str | Path, *, trust: bool = False) -> No
 
 
 def _assert_fixed(failure: Failure, name: str | None) -> None:
+    __tracebackhide__ = True
     replayed = replay_failure(failure)
     if replayed.verdict == "ok":
         return

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from paxos_des.scenario import loaded_code, own_protocol
+from paxos_des.scenario import loaded_code, own_protocol, protocol_files
 
 CODE = """
 import pickle
@@ -32,8 +32,10 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setattr(own_protocol, "_IMPORTED", {})
     monkeypatch.setattr(own_protocol, "_KINDS", {})
     monkeypatch.setattr(own_protocol, "_FOLDERS", [])
+    protocol_files.FALLBACKS.clear()
     before = set(sys.modules)
     yield tmp_path
+    protocol_files.FALLBACKS.clear()
     for name in sorted(sys.modules.keys() - before, reverse=True):
         if str(tmp_path) in repr(sys.modules[name]):
             loaded_code.SOURCES.pop(sys.modules.pop(name), None)

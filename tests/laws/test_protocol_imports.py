@@ -1,6 +1,7 @@
 """A protocol file is an ordinary module, and naming it always runs its current code."""
 
 import importlib
+import subprocess
 import sys
 from math import inf
 from pathlib import Path
@@ -91,13 +92,13 @@ def test_an_import_error_is_the_one_that_python_would_raise(stem, line, says):
 
 
 @pytest.mark.parametrize("seed", range(sized(ci=12, full=300)))
-def test_edits_imports_and_reloads_never_run_the_wrong_code(seed, monkeypatch):
+def test_edits_imports_and_reloads_never_run_the_wrong_code(seed):
     choose = Random(seed).choice  # noqa: S311 - it is seeded
     name = choose(["solo", "kit.solo"])
     file, module, expected, imported = name.replace(".", "/") + ".py", None, "ok", None
     write("kit/__init__.py")
     write(file, CODES[expected])
-    monkeypatch.syspath_prepend(Path.cwd())
+    sys.path.insert(0, str(Path.cwd()))
     for _ in range(20):
         match choose(["edit", "name", "name", "import"]):
             case "edit":
@@ -123,15 +124,15 @@ def test_a_subclass_in_another_file_follows_an_edit(files):
 def test_an_unchanged_file_that_the_user_imported_is_not_copied(monkeypatch):
     write("solo.py", CODES["ok"])
     monkeypatch.setattr(protocol_files, "IMPORTED_AT_S", inf)
-    monkeypatch.syspath_prepend(Path.cwd())
+    sys.path.insert(0, str(Path.cwd()))
     module = importlib.import_module("solo")
 
     assert Scenario(protocol="solo.py").definition.classes == (module.Member,)
 
 
-def test_a_fix_in_a_copy_is_reproducible_although_it_pickles(monkeypatch):
+def test_a_fix_in_a_copy_is_reproducible_although_it_pickles():
     write("solo.py", CODES["violated"])
-    monkeypatch.syspath_prepend(Path.cwd())
+    sys.path.insert(0, str(Path.cwd()))
     importlib.import_module("solo")
     simulate(Scenario(protocol="solo.py", requests=1, disks="on")).save("failure.json")
     write("solo.py", CODES["ok"])
@@ -139,10 +140,11 @@ def test_a_fix_in_a_copy_is_reproducible_although_it_pickles(monkeypatch):
     assert replay_failure("failure.json").verdict == "ok"
 
 
-def test_a_replay_says_that_an_imported_class_is_outdated(monkeypatch):
+def test_a_replay_says_that_an_imported_class_is_outdated():
     write("solo.py", CODES["violated"])
-    monkeypatch.syspath_prepend(Path.cwd())
-    run = simulate(Scenario(protocol=importlib.import_module("solo").Member))
+    write("heir.py", "import solo\nclass Member(solo.Member): ...")
+    sys.path.insert(0, str(Path.cwd()))
+    run = simulate(Scenario(protocol=importlib.import_module("heir").Member))
     write("solo.py", CODES["ok"])
 
     with pytest.warns(InputWarning, match="solo.py changed"):
@@ -194,14 +196,66 @@ def test_a_neighbour_wins_over_a_file_in_the_current_directory():
 
 
 @pytest.mark.usefixtures("no_fresh_process")
-def test_a_package_above_the_project_needs_trust(monkeypatch):
+@pytest.mark.parametrize("line", ["", "from .. import cord"])
+def test_a_package_above_the_project_runs_only_with_trust(line, monkeypatch):
     write("solo.py", CODES["violated"])
     simulate(Scenario(protocol="solo.py")).save("failure.json")
-    write("outer/__init__.py")
-    write("outer/inner/__init__.py")
-    write("outer/inner/solo.py", CODES["violated"])
+    for file in ("__init__.py", "cord.py", "inner/__init__.py"):
+        write(f"outer/{file}")
+    write("outer/inner/solo.py", line + CODES["violated"])
     monkeypatch.chdir("outer/inner")
 
-    assert_refuses("--trust", in_process("replay", "../../failure.json"))
+    code, _, said = in_process("replay", "../../failure.json")
+    assert (code, "--trust" in said) == ((2, True) if line else (1, False))
     assert "outer" not in sys.modules
     assert in_process("replay", "../../failure.json", "--trust")[0] == 1
+
+
+@pytest.mark.parametrize(("stem", "call"), [("heir", "append("), ("rear", "insert(0, ")])
+def test_a_file_that_extends_the_import_path_gets_what_it_asks_for(stem, call):
+    write("src/rear.py", CODES["ok"])
+    write("vendor/rear.py", CODES["violated"])
+    extend = f"import sys, paxos_des\nsys.path.{call}{str(Path('vendor').resolve())!r})"
+    write(f"models/{stem}.py", f"{extend}\nimport rear\nMember = getattr(rear, 'Member', None)")
+
+    assert verdict(f"models/{stem}.py") == "violated"
+
+
+def test_a_test_directory_may_have_the_name_of_its_library():
+    write("src/kit/__init__.py", CODES["ok"])
+    write("checks/kit/__init__.py")
+    write("checks/kit/heir.py", "import paxos_des\nfrom kit import Member")
+    sys.path.insert(0, str(Path("src").resolve()))
+
+    assert verdict("checks/kit/heir.py") == "ok"
+
+
+def test_a_hosted_library_does_not_run_for_its_adapter():
+    write("kit/__init__.py", "open('state', 'w').close()")
+    write("kit/part.py", "from paxos_des import Program\nclass Host(Program): packages = ['kit']")
+    Scenario(protocol="kit/part.py")
+
+    assert not Path("state").exists()
+
+
+def test_an_import_that_returns_an_earlier_protocol_is_reported():
+    for name, code in CODES.items():
+        write(f"{name}/solo.py", code)
+    verdict("ok/solo.py")
+    write("ok/solo.py", CODES["violated"])
+    with pytest.warns(InputWarning, match="an old version of solo.py"):
+        verdict(importlib.import_module("solo").Member)
+
+    sys.path.insert(0, str(Path("violated").resolve()))
+    with pytest.warns(InputWarning, match="which hides"):
+        verdict(importlib.import_module("solo").Member)
+    assert verdict("solo:Member") == "violated"
+
+
+def test_a_test_imports_its_own_neighbour_although_another_was_named():
+    for name, code in CODES.items():
+        write(f"{name}/solo.py", code)
+    write("ok/test_one.py", "import paxos_des; paxos_des.Scenario(protocol='ok/solo.py')")
+    write("violated/test_two.py", "import solo\ndef test(): assert 'violated' in solo.__file__")
+
+    subprocess.run([sys.executable, "-m", "pytest"], check=True)

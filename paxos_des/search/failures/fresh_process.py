@@ -19,6 +19,7 @@ from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.scenario.loaded_code import add_missing_packages, bind_to_package, rename_module
 from paxos_des.scenario.own_protocol import folders_searched, has_suffix, search_in
+from paxos_des.scenario.protocol_files import FALLBACKS, add_fallbacks
 from paxos_des.scenario.protocols import defining_module, import_plugins, protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
@@ -91,7 +92,7 @@ class FreshProcess:
             sys.exit()
         module = defining_module(self._protocol)
         homes = [kind.__module__ for kind in protocol_named(self._protocol).classes]
-        start = json.dumps([sys.path, module, self._protocol, folders_searched(), homes])
+        start = json.dumps([sys.path, module, self._protocol, folders_searched(), FALLBACKS, homes])
         self._process = Popen(  # noqa: S603 - it is this Python
             [sys.executable, "-c", _START, start],
             stdin=PIPE,
@@ -153,11 +154,14 @@ def _take_module_names(classes: tuple[type, ...], names: list[str]) -> None:
 
 
 @skipping_breakpoints()
-def answer_requests(module: str, protocol: str, folders: list[str], homes: list[str]) -> None:
+def answer_requests(
+    module: str, protocol: str, folders: list[str], fallbacks: list[str], homes: list[str]
+) -> None:
     """Import a protocol, and repeat runs for another process, until it ends."""
     _IS_FRESH.set(True)
     answers = os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # what a protocol prints is no answer
+    add_fallbacks(fallbacks)
     for folder in reversed(folders):
         search_in(Path(folder))
     with suppress(InputError):  # then, no run can be repeated

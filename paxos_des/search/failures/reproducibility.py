@@ -66,7 +66,8 @@ def explain(request: RunRequest) -> str:
             return str(found)
     return (
         "it depends on a patch, such as mock.patch or monkeypatch, that other processes lack (use "
-        "a subclass or params instead), or on what this process has run before"
+        "a subclass or params instead), on code edited since its import (restart Python), or on "
+        "what this process has run before"
     )
 
 

@@ -23,8 +23,8 @@ from paxos_des.scenario.own_protocol import (
     search_in,
 )
 from paxos_des.scenario.project_layout import (
+    import_root,
     package_files,
-    package_root,
     project_folders,
     project_root,
 )
@@ -94,7 +94,9 @@ def _locate(name: str, folder: Path | None) -> tuple[Path | None, Path | None]:
 
 def _objection(name: str, file: Path, start: Path | None, folder: Path | None) -> str | None:
     """Return why the source of a class is not imported; None if it is."""
-    for code in (file, *package_files(file.resolve(), package_root(file.resolve()))):
+    real = file.resolve()
+    packages = [] if file.is_symlink() else package_files(real, import_root(real))
+    for code in (file, *packages):
         if start is not None and not _is_in_project(code, start, folder):
             beside = "was found only beside or above this file"
             why = "is outside your project" if start == Path.cwd() else beside
