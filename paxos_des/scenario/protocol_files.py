@@ -210,7 +210,9 @@ def _import_package(folder: Path) -> str:
             return known
     if file_of_module(sys.modules.get(name)) == folder / f"{name}.py":
         unload(sys.modules[name])
-    if name in sys.modules or name in sys.stdlib_module_names:
+    other = _imported_as(name) or start
+    is_users = other.parent != folder and not INSTALLED.search(str(other))
+    if is_users or name in sys.modules or name in sys.stdlib_module_names:
         name = spare_name(name)
     _execute(name, start)
     return name

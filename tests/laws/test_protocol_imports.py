@@ -186,6 +186,15 @@ def test_two_packages_of_one_name_are_never_mixed(package):
         assert verdict("violated/kit/part.py") == "violated"
 
 
+def test_an_old_copy_of_a_package_does_not_take_its_name():
+    for folder, expected in (("old/kit", "ok"), ("kit", "violated")):
+        write(f"{folder}/__init__.py", CODES[expected])
+        write(f"{folder}/part.py", "from . import Member")
+    sys.path.insert(0, str(Path.cwd()))
+
+    assert [verdict("old/kit/part.py"), verdict("kit.part:Member")] == ["ok", "violated"]
+
+
 def test_a_neighbour_wins_over_a_file_in_the_current_directory():
     write("first/solo.py", CODES["ok"])
     write("rear.py", CODES["violated"])
