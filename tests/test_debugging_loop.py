@@ -41,7 +41,7 @@ def test_agreement(run):
 def python(*words, code):
     done = subprocess.run(
         [sys.executable, *words], capture_output=True, text=True, check=False,
-        env=os.environ | {"PYTHONDONTWRITEBYTECODE": "1"},
+        env=os.environ | {"PYTHONDONTWRITEBYTECODE": "1", "IPYTHONDIR": str(Path.cwd())},
     )  # fmt: skip
     assert done.returncode == code, done.stdout + done.stderr
     assert "not reproducible" not in done.stdout
@@ -78,6 +78,11 @@ def loop_in_a_shell(file, start=("-P", "-m", "paxos_des"), jobs=1):
     python("-P", "-m", "pytest", "found", code=0)
 
 
+def run_cells(*cells):
+    shell = "from IPython import InteractiveShell; shell = InteractiveShell.instance()"
+    return python("-c", f"{shell}\nfor cell in {cells}: shell.run_cell(cell).raise_error()", code=0)
+
+
 def loop_in_ipython():
     cells = [
         "from paxos_des.search import *; from paxos_des.testing import assert_fixed",
@@ -90,8 +95,7 @@ def loop_in_ipython():
         CODES["violated"],
         "with pytest.raises(AssertionError, match='again violated'): assert_fixed('found')",
     ]
-    shell = "from IPython import InteractiveShell; shell = InteractiveShell.instance()"
-    python("-c", f"{shell}\nfor cell in {cells}: shell.run_cell(cell).raise_error()", code=0)
+    run_cells(*cells)
     assert "defined in a notebook" in in_process("replay", "found")[1]
 
 
@@ -105,8 +109,7 @@ def loop_in_ipython():
         pytest.param(loop_in_ipython, id="ipython", marks=pytest.mark.extras),
     ],
 )
-def test_a_bug_is_found_replayed_and_fixed(loop, monkeypatch, tmp_path):
-    monkeypatch.setenv("IPYTHONDIR", str(tmp_path / "ipython"))
+def test_a_bug_is_found_replayed_and_fixed(loop):
     loop()
 
 
@@ -126,6 +129,30 @@ def test_the_advice_after_a_move_or_a_rename_works(old, trust):
     write(file, file.read_text().replace(old, new))
     with pytest.raises(AssertionError, match="again violated"):
         assert_fixed(file)
+
+
+def test_a_renamed_role_has_to_keep_its_group():
+    for file, role in (("solo.py", "Acceptor"), ("heir.py", "Learner")):
+        write(file, f"{CODES['violated']}class {role}(Node): ...")
+    simulate(Scenario(protocol="solo.py")).save("saved.json")
+
+    code, _, said = in_process("replay", "saved.json", "--protocol", "heir.py")
+    assert (code, "member=FILE.py:Class,acceptor=FILE.py:Class" in said) == (2, True)
+
+
+@pytest.mark.extras
+@pytest.mark.parametrize(("mode", "verdict"), [(0, "violated"), (2, "ok")])
+def test_an_edited_helper_gets_a_warning_unless_ipython_reloads_it(mode, verdict):
+    write("solo.py", CODES["violated"])
+    write("heir.py", "from solo import Member")
+    run = "print('is', simulate('own', protocol='heir.py', requests=1).verdict)"
+    printed = run_cells(
+        f"%load_ext autoreload\n%autoreload {mode}", "from paxos_des import simulate", run,
+        f"import pathlib; pathlib.Path('solo.py').write_text({CODES['ok']!r})", run,
+    )  # fmt: skip
+
+    assert re.findall(r"^is (\w+)", printed, re.MULTILINE) == ["violated", verdict]
+    assert ("the old code runs" in printed) == (verdict == "violated")
 
 
 def test_a_replay_saves_the_trace_of_its_violation():

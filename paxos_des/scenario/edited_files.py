@@ -3,12 +3,14 @@
 import sys
 import threading
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from traceback import walk_stack
 from types import FrameType
 
 from paxos_des.names import is_of_package
 from paxos_des.scenario.loaded_code import (
     NAMED_FILES,
+    RETIRED,
     SOURCES,
     ModuleSource,
     hidden_file,
@@ -42,7 +44,7 @@ def follow_edits(protocol: object, caller: FrameType | None, *, may_reload: bool
         is_path = is_bare_file(name) or ".py:" in name
         may_copy = is_path and is_alone and not is_given(name) and edited == sources[:1]
         if not (may_copy or all(map(_is_replaceable, edited))):
-            if is_given(name) and _has_autoreload():
+            if _has_autoreload():
                 continue
             advice = "restart Python"
         elif _is_simulating(caller):
@@ -65,17 +67,23 @@ def _warn_of_stale_imports(protocol: object) -> None:
             _warn_of_stale_imports(part)
     elif isinstance(protocol, type) and (module := sys.modules.get(protocol.__module__)):
         source, start = SOURCES.get(module), f"{protocol.__name__} comes from"
-        if source is None or not source.is_ours:
+        if module in RETIRED:
+            warn_about_input(f"{start} an old version of {RETIRED[module]}: import it again")
+        elif source is None or not source.is_ours:
             return
-        if other := hidden_file(module.__name__):
+        elif other := hidden_file(module.__name__):
             warn_about_input(f"{start} {source.file}, which hides {other}: rename one")
         elif source.is_outdated() and not _has_autoreload():
             warn_about_input(f"{start} an old version of {source.file.name}: use importlib.reload")
 
 
 def _has_autoreload() -> bool:
-    """Return whether IPython may have patched functions without reloading their module."""
-    return "IPython.extensions.autoreload" in sys.modules
+    """Return whether `%autoreload 2` is on. It patches functions without reloading their module."""
+    with suppress(KeyError, AttributeError):
+        magics = sys.modules["IPython"].get_ipython().magics_manager.registry
+        reloader = magics["AutoreloadMagics"]._reloader
+        return bool(reloader.enabled and reloader.check_all)
+    return False
 
 
 def _is_replaceable(source: ModuleSource) -> bool:

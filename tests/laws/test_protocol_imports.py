@@ -92,6 +92,7 @@ def test_an_import_error_is_the_one_that_python_would_raise(stem, line, says):
 
 
 @pytest.mark.parametrize("seed", range(sized(ci=12, full=300)))
+@pytest.mark.filterwarnings("ignore:Member comes from an old version")
 def test_edits_imports_and_reloads_never_run_the_wrong_code(seed):
     choose = Random(seed).choice  # noqa: S311 - it is seeded
     name = choose(["solo", "kit.solo"])
@@ -248,17 +249,21 @@ def test_a_hosted_library_does_not_run_for_its_adapter():
 
 
 def test_an_import_that_returns_an_earlier_protocol_is_reported():
-    for name, code in CODES.items():
-        write(f"{name}/solo.py", code)
-    verdict("ok/solo.py")
+    write("ok/solo.py", CODES["ok"])
+    (first,) = Scenario(protocol="ok/solo.py").definition.classes
     write("ok/solo.py", CODES["violated"])
     with pytest.warns(InputWarning, match="an old version of solo.py"):
         verdict(importlib.import_module("solo").Member)
 
-    sys.path.insert(0, str(Path("violated").resolve()))
+    verdict("ok/solo.py")
+    with pytest.warns(InputWarning, match="import it again"):
+        assert verdict(first) == "ok"
+
+    write("other/solo.py", CODES["ok"])
+    sys.path.insert(0, str(Path("other").resolve()))
     with pytest.warns(InputWarning, match="which hides"):
         verdict(importlib.import_module("solo").Member)
-    assert verdict("solo:Member") == "violated"
+    assert verdict("solo:Member") == "ok"
 
 
 def test_a_test_imports_its_own_neighbour_although_another_was_named():

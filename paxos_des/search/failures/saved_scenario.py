@@ -1,12 +1,12 @@
 """Reads the scenario in a failure or a trace. Unlike a scenario file, it may name no other file."""
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from paxos_des.errors import MissingCodeError, describe_input
+from paxos_des.errors import MissingCodeError, ScenarioError, describe_input, mismatch, printable
 from paxos_des.node import Node, Request
 from paxos_des.scenario.own_protocol import (
     ONLY_GROUP,
@@ -16,6 +16,7 @@ from paxos_des.scenario.own_protocol import (
     kinds_of,
     search_in,
 )
+from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import CODE_KEYS
 from paxos_des.search.failures.size_limits import check_lists, check_size
@@ -31,17 +32,25 @@ def scenario_with_code(
     protocol = _checked_protocol(keys, where)
     try:
         admit_code(protocol, where, folder, trust=trust)
-        kinds_of(protocol)
+        groups = kinds_of(protocol).keys()
     except MissingCodeError as error:
         raise MissingCodeError.of(error.problem, where) from None
+    saved = keys.get("nodes")
+    is_custom = groups and definition_of(protocol).kinds
+    if is_custom and isinstance(saved, Mapping) and len(saved) > 1 and saved.keys() != groups:
+        expected = f"the saved groups, as in {printable(_placeholder(saved))[:200]}"
+        raise ScenarioError(mismatch(f"{where}, protocol", expected, ", ".join(groups)))
     return Scenario.from_dict(keys, where=where)
+
+
+def _placeholder(groups: Iterable[str]) -> str:
+    name = ",".join(f"{group}=FILE.py:Class" for group in groups)
+    return name if "," in name else name.removeprefix(f"{ONLY_GROUP}=")
 
 
 def advice_after_move(protocol: str, *, is_file: bool) -> str:
     """Return the sentences that say how to point a failure file or a token at its code."""
-    groups = [group for group in class_names(protocol) if group != ONLY_GROUP]
-    name = ",".join(f"{group}=FILE.py:Class" for group in groups) or "FILE.py:Class"
-    option = f"pass --protocol {name} to `paxos-des replay`"
+    option = f"pass --protocol {_placeholder(class_names(protocol))} to `paxos-des replay`"
     if not is_file:
         return f". If the code has a new place or name, {option}"
     return (
