@@ -13,6 +13,7 @@ from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import ClientConfig
 from paxos_des.node.runtime.roster import Roster
+from paxos_des.node.runtime.sticky_client import StickyClient
 from paxos_des.scenario.keys import FIELDS
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.history import LeaderHistory
@@ -46,13 +47,14 @@ class Builder:
     roster_type = Roster
     machine_type = Machine
     injector_type = FaultInjector
+    sticky_type: type[StickyClient] | None = None  # by default, the scenario decides
 
     def make_node(
         self, cluster: ClusterParts, clients: ClientConfig, name: NodeId
     ) -> Node | type[Node]:
         scenario = cluster.scenario
         if name in scenario.client_names:
-            return client_of(scenario, None, name, cluster.choices, clients)
+            return client_of(scenario, None, name, cluster.choices, clients, self.sticky_type)
         return cluster.protocol.make_server(scenario, name)
 
     def make_disk(self, machine: Machine, model: DiskFaultModel) -> Disk:

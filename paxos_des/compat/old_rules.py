@@ -22,8 +22,9 @@ from paxos_des.compat.old_values import (
 )
 from paxos_des.names import NodeId
 from paxos_des.node import Node
-from paxos_des.node.runtime.client import ClientConfig
+from paxos_des.node.runtime.client import ClientConfig, PendingRequest
 from paxos_des.node.runtime.runtime import Runtime
+from paxos_des.node.runtime.sticky_client import StickyClient
 from paxos_des.node.storage import KEPT_WRITES
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.history import LeaderHistory
@@ -95,6 +96,14 @@ class _GuessedInboxes(Machine):
     processes_type = _GuessingProcesses
 
 
+class _PatientClient(StickyClient):
+    """`rules = 1`: a sticky client never retries early, and rarely moves after a retry."""
+
+    def _contact_after_retry(self, asking: PendingRequest, responder: NodeId) -> NodeId | None:
+        may_move = self._contact is None or asking.was_redirected
+        return responder if may_move and responder == asking.leader else self._contact
+
+
 def _with_old_bug(protocol: ProtocolDefinition, scenario: Scenario) -> ProtocolDefinition:
     """`mutant_rules = "v1"`: return the protocol that creates the servers."""
     if scenario.mutant_rules == "v1" and protocol.has_corrected_bug(scenario):
@@ -117,6 +126,7 @@ class OldBuilder(Builder):
         if scenario.inbox_rules == "v1":
             self.machine_type = with_rule(self.machine_type, _GuessedInboxes)
         if scenario.rules == 1:  # the older rules below take precedence
+            self.sticky_type = _PatientClient
             self.machine_type = with_rule(self.machine_type, TiedTimeouts)
             self.machine_type = with_rule(self.machine_type, TracedAttributes)
             self.machine_type = _with_runtime(self.machine_type, RuntimeWithAttributes)

@@ -220,7 +220,18 @@ def an_invariant_cannot_draw(keys):
     return fails(PEERS | keys, protocol=Samples)
 
 
+class Responds(Node):
+    def on_request(self, request):
+        self.reply(request)
+
+
+def a_sticky_client_waits_at_a_dead_node(keys):
+    load = {"clients": 3, "requests": 3, "client_routing": "sticky", "horizon": "1s"}
+    return not run_of(load | keys, protocol=Responds, failed_nodes=1).finished
+
+
 SYMPTOMS = [
+    ("rules", a_sticky_client_waits_at_a_dead_node),
     ("rules", timeouts_are_tied),
     ("rules", an_invariant_cannot_draw),
     ("default_random", nodes_draw_the_same_numbers),
