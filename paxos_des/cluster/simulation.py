@@ -4,8 +4,10 @@ A run stops at its first violation, but `linearizability` and `eventually` are e
 end, and `liveness` only at intervals.
 """
 
-from collections.abc import Collection, Iterable
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -47,6 +49,27 @@ from paxos_des.support.own_errors import own_error
 _NO_CONTEXT = nullcontext()  # a short run would make five
 
 
+@dataclass
+class SimulationCount:
+    """The result of `counting_simulations`."""
+
+    total: int = 0
+
+
+_COUNT = ContextVar[SimulationCount | None]("simulation count", default=None)
+
+
+@contextmanager
+def counting_simulations() -> Iterator[SimulationCount]:
+    """Count this thread's simulations, except those that a nested block counts."""
+    count = SimulationCount()
+    token = _COUNT.set(count)
+    try:
+        yield count
+    finally:
+        _COUNT.reset(token)
+
+
 class Simulation:
     """A run that you drive: call `start`, then `advance` or `step` as needed, then `finish`.
 
@@ -69,6 +92,8 @@ class Simulation:
         stop_at: Collection[str] | None = None,
         is_quiet: bool = False,
     ) -> None:
+        if (count := _COUNT.get()) is not None:
+            count.total += 1
         scenario = as_scenario(scenario)
         self.scenario, self.choices, self.trace = scenario, choices, trace
         stop_at = None if stop_at is None else current_checks(scenario, stop_at)

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
         save,
     )
     from paxos_des.sweep.provenance import provenance_of
+    from paxos_des.sweep.rows import rerun
 
 __all__ = [
     "COLOURS",
@@ -39,6 +40,7 @@ __all__ = [
     "plot_service",
     "provenance_of",
     "read_plan",
+    "rerun",
     "save",
     "summarize",
     "sweep",
@@ -48,6 +50,7 @@ _HOMES = {
     "sweep.intervals": "compare summarize",
     "sweep.plot": "COLOURS MARKERS STYLE new_figure plot_metric plot_service save",
     "sweep.provenance": "provenance_of",
+    "sweep.rows": "rerun",
 }
 __getattr__, __dir__ = front_door(__name__, _HOMES)
 callable_as(__name__, __name__, "sweep")

@@ -13,14 +13,14 @@ from paxos_des.sweep.decisions import DECIDED, FIRST_DECISION, DecisionMeter
 from paxos_des.sweep.late_faults import FaultTimes
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.quorum_time import QuorumTime
-from paxos_des.sweep.service import ServiceMeter, Window
+from paxos_des.sweep.service import BLOCKED, ServiceMeter, Window
 from paxos_des.sweep.sweep_hooks import FurtherColumns, Row, SweepHooks
 
 __all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
 # It was released under this path.
 __getattr__ = lazy_getattr(__name__, {"PARTS": "paxos_des.paxos.adapter.summary"})
 _OF_CLIENTS = (Request, Reply, Redirect)
-MISSED_MARKS, REVIVED = "missed_marks", "revived_nodes"
+MISSED_MARKS, REVIVED, REDIRECTED = "missed_marks", "revived_nodes", "redirected"
 
 COLUMNS = {
     "measured_requests": "number of requests in the measurement window",
@@ -81,6 +81,9 @@ COLUMNS = {
     DECIDED: "for a custom protocol without clients: 1 if a node called `learned` at any time in "
     "the run, otherwise 0",
     FIRST_DECISION: "time from the start of the run to the first call of `learned`, if any",
+    BLOCKED: "longest measured time that a closed-loop client waited for a late request from the "
+    "warm-up",
+    REDIRECTED: "redirects per response in the whole run",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.
 Elections, leaders and quorums are measured from the warm-up to the end."""
@@ -135,6 +138,8 @@ class Meter:
             ends_down = lacks_leader or not self._quorum.is_up
             found |= self._service.row(run, requests, ends_down=ends_down)
             found["measured_until_us"] = last_us = self._service.last_us(end_us)
+            redirects = self._network.sent_by_type.get(Redirect, 0)
+            found[REDIRECTED] = redirects / run.stats.answered if run.stats.answered else None
             deadline_us = self._window.deadline_us
             ends_us = [one.end_us(deadline_us) for one in requests]
             if found[UNOBSERVED]:  # a longer run would bring no client back

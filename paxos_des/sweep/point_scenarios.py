@@ -1,28 +1,81 @@
 """Gives every protocol in a sweep the same client, cluster size and failures.
 
-Varying `acceptors` resizes a custom protocol, but `--set acceptors` does so only together with
-`failed_acceptors`. A parameter such as `params.election_timeout` applies to the protocols that
-declare it. A `client_routing` that the user chose is kept.
+In a comparison, varying `acceptors` resizes a custom protocol, but `--set acceptors` does so only
+together with `failed_acceptors`. A parameter such as `params.election_timeout` applies to the
+protocols that declare it. A `client_routing` that the user chose is kept.
 """
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Any
 
+from paxos_des.cluster.workload import retries_early
 from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
 from paxos_des.node.params import default_params
 from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.support.text import warn_about_input
 
 DEFAULT = "steady"
 """The scenario that is swept if there is no other."""
+ACCEPTOR_KEYS = {"acceptors": "nodes", "failed_acceptors": "failed_nodes"}
+"""The Paxos keys that a sweep translates for a custom protocol."""
 
 
-class NoAcceptorsError(ScenarioError):
-    """A sweep counts acceptors, but no group of one of its protocols corresponds to them."""
+def with_own_counts(
+    keys: Mapping[str, Any], scenario: object, vary: object, protocol: object = None
+) -> dict[str, Any]:
+    """Translate the acceptor counts that are set for all points of a single custom protocol."""
+    found = dict(keys)
+    if ACCEPTOR_KEYS.keys().isdisjoint(keys) or not isinstance(vary, Mapping) or "protocol" in vary:
+        return found
+    protocol = keys.get("protocol") or protocol
+    base = Scenario()
+    with suppress(ScenarioError):  # the scenario may be valid only with these keys
+        base = as_scenario(scenario, protocol=protocol)
+    definition = _definition(protocol or base.protocol)
+    for key, own in ACCEPTOR_KEYS.items():
+        if key not in keys or not definition.kinds:
+            continue
+        group, count = acceptors_of(definition, key), found.pop(key)
+        Scenario().parse({key: count}, "")
+        inner = f"{own}.{group}"
+        given = keys.get(inner, keys.get(own, count))
+        given = given.get(group, count) if isinstance(given, Mapping) else given
+        if given != count or own in vary or inner in vary:
+            message = f"sweep: expected {key} or {own}, got both with different counts"
+            raise ScenarioError(message)
+        if key in vary:
+            continue
+        found[own if len(definition.kinds) == 1 else inner] = count
+        if key == "acceptors":
+            for name, size in _sizes(base, definition, count).items():
+                if "nodes" not in found:
+                    found.setdefault(f"nodes.{name}", size)
+    return found
+
+
+def _sizes(common: Scenario, protocol: ProtocolDefinition, acceptors: int) -> dict[str, int]:
+    """Return a protocol's `nodes` with this many acceptors, and warn if that overrides a choice."""
+    group, given = acceptors_of(protocol, "acceptors"), dict(common.nodes.groups)
+    if "nodes" in common.given_keys and given.get(group, acceptors) != acceptors:
+        warn_about_input(f"acceptors overrides nodes, which has {pluralize(given[group], group)}")
+    return {name: given.get(name, DEFAULT_NODES) for name in protocol.kinds} | {group: acceptors}
+
+
+def check_changes(common: Scenario, changes: Mapping[str, Any], where: str) -> None:
+    """Check each value on its own. Any protocol may have acceptor counts."""
+    others = dict(changes)
+    if counts := {key: others.pop(key) for key in ACCEPTOR_KEYS if key in others}:
+        Scenario().parse(counts, where)
+    common.parse(others, where)
+
+
+def _definition(protocol: object) -> ProtocolDefinition:
+    return definition_of(Scenario().parse({"protocol": protocol}, "")["protocol"])
 
 
 def declared_params(protocols: Iterable[object]) -> set[str]:
@@ -56,33 +109,53 @@ def scenario_of_point(common: Scenario, changes: Mapping[str, Any]) -> Scenario:
     digests, and `fuzz steady` needs round-robin clients to find stale reads.
     """
     scenario = _with_changes(common, dict(changes))
+    given = scenario.given_keys
     is_undecided = scenario.client_routing == "auto" and scenario._is_round_robin
     if is_undecided and scenario._preset_name == DEFAULT and scenario.names_asked:
-        return scenario.replace(client_routing="sticky").with_given_keys(scenario.given_keys)
-    return scenario
+        scenario = scenario.replace(client_routing="sticky")
+    if "request_timeout" in given and retries_early(scenario):
+        # The user has asked for the default value, which a run cannot tell from no choice at all.
+        scenario = scenario.replace(request_timeout_max_us=scenario.request_timeout_us)
+    return scenario.with_given_keys(given)
 
 
 def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
-    """Apply changes. If they replace Paxos by a custom protocol, translate the acceptor counts."""
-    if "protocol" not in changes or "failed_acceptors" not in common.fields:
-        return common.replace(**changes)
-    protocol = definition_of(common.parse({"protocol": changes["protocol"]}, "")["protocol"])
+    """Apply changes, translating the acceptor counts for a custom protocol."""
+    protocol = _definition(changes["protocol"]) if "protocol" in changes else common.definition
     if not protocol.kinds:
         return common.replace(**changes)
-    changed = {key.partition(".")[0] for key in changes}
-    changes = _shared_counts(common, protocol, changed) | changes
+    if "failed_acceptors" in common.fields:
+        changed = {key.partition(".")[0] for key in changes}
+        changes = _shared_counts(common, protocol, changed) | changes
     failed = changes.pop("failed_acceptors", 0)
-    if "acceptors" in changes and "nodes" not in changed:
-        given = dict(common.nodes.groups)
-        sizes = {group: given.get(group, DEFAULT_NODES) for group in protocol.kinds}
-        changes["nodes"] = sizes | {_acceptors_of(protocol, "acceptors"): changes.pop("acceptors")}
+    if "acceptors" in changes:
+        changes = _resized(common, protocol, changes)
     scenario = common.replace(**changes)
     if not failed:
         return scenario
     counts = {group_of(names[0]): count for names, count in scenario.failed_groups}
-    group = _acceptors_of(protocol, "failed_acceptors")
+    group = acceptors_of(protocol, "failed_acceptors")
     counts[group] = max(failed, counts.get(group, 0))  # as in Paxos
     return scenario.replace(failed_nodes=counts)
+
+
+def _resized(
+    common: Scenario, protocol: ProtocolDefinition, changes: dict[str, Any]
+) -> dict[str, Any]:
+    """Return changes that have `nodes` instead of `acceptors`."""
+    group, others = acceptors_of(protocol, "acceptors"), dict(changes)
+    count = others.pop("acceptors")
+    if "nodes" in others or f"nodes.{group}" in others:
+        message = "acceptors and nodes both change the size of a custom protocol"
+        raise ScenarioError(message)
+    given = dict(common.nodes.groups)
+    if "protocol" in others and "nodes" in common.given_keys and given.keys() == {group}:
+        if given[group] != count:
+            warn_about_input(
+                f"acceptors does not resize a custom protocol with nodes={given[group]}"
+            )
+        return others
+    return {"nodes": _sizes(common, protocol, count)} | others
 
 
 def _shared_counts(
@@ -106,7 +179,7 @@ def _shared_counts(
     return counts
 
 
-def _acceptors_of(protocol: ProtocolDefinition, key: str) -> str:
+def acceptors_of(protocol: ProtocolDefinition, key: str) -> str:
     """Return the group of a custom protocol that a Paxos key counts."""
     first, *others = protocol.kinds
     if not others:
@@ -117,4 +190,4 @@ def _acceptors_of(protocol: ProtocolDefinition, key: str) -> str:
         f"{key}: expected a protocol with one group of nodes or a group named 'acceptor', got the "
         f"groups {', '.join(protocol.kinds)} (name the group that votes 'acceptor')"
     )
-    raise NoAcceptorsError(message)
+    raise ScenarioError(message)

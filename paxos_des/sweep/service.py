@@ -56,6 +56,7 @@ from paxos_des.sweep.outages import (
 )
 from paxos_des.sweep.overload import QUEUE_GROWS, does_queue_grow
 
+BLOCKED = "blocked_us"
 FIRST_REQUESTS = 15
 """They show how long an answer takes before queues have grown."""
 ADVISED_REQUESTS, ADVISED_US = 10, 2_000_000
@@ -159,6 +160,7 @@ class ServiceMeter:
             **self._downtime.row((self._window.warm_up_us, self._busy_until_us(end_us))),
             QUEUE_GROWS: self._does_queue_grow(),
             UNOBSERVED: 0.0,
+            BLOCKED: self._blocked_us(end_us),
         }
         if "burst_bias" in found and (found[QUEUE_GROWS] or found[ENDS_IN_OUTAGE]):
             found["burst_bias"] = 0.0  # no further burst would make up for the missing answers
@@ -225,6 +227,22 @@ class ServiceMeter:
             for one in self._answered + self._unanswered(end_us)
             if one.latency_us >= deadline_us
         )
+
+    def _blocked_us(self, end_us: int) -> int:
+        """Return how long after the warm-up a closed loop waited for an earlier request, if that
+        request was late, and also took more than twice as long as usual.
+        """
+        warm_up_us, deadline_us = self._window
+        if self._scenario.arrivals != "closed" or self._scenario.max_in_flight == "all":
+            return 0
+        usual_us = np.median([one.latency_us for one in self._answered] or [0])
+        until_us = warm_up_us
+        for one in self._answered + self._unanswered(end_us):
+            is_slow = one.latency_us >= deadline_us and one.latency_us > 2 * usual_us
+            if is_slow and one.arrived_us < warm_up_us and one.sent_as and not one.down_us:
+                ended_us = self._given_up.get(one.sent_as, min(_span(one)[1], end_us))
+                until_us = max(until_us, ended_us)
+        return until_us - warm_up_us
 
     def _unanswered(self, end_us: int) -> list[MeasuredRequest]:
         found = []

@@ -1,5 +1,6 @@
 """A user's code runs only in the runs that they ask for, and in repetitions of those."""
 
+import json
 import sys
 import warnings
 from random import Random
@@ -65,6 +66,31 @@ def test_a_sweep_without_late_requests_runs_only_its_seeds(is_saved, simulated, 
         sweep({}, scenario, seed=7, replications=1, out=tmp_path if is_saved else None)
 
     assert {seed for _, seed in simulated} == {7}
+
+
+@pytest.mark.parametrize("diagnose", [True, False])
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"drop": 0.3},
+        {"failed_acceptors": 3},
+        {"failed_leaders": 1},
+        {"receive_cost": "8ms"},
+        {"protocol": f"{__file__}:NeverLeads"},
+    ],
+    ids=lambda keys: next(iter(keys)),
+)
+def test_a_sweep_counts_its_simulations_and_can_skip_the_extra_ones(keys, diagnose, simulated):
+    table = sweep({}, replications=2, diagnose=diagnose, **keys)
+    assert table.attrs["simulations"] == len(simulated)
+    simulated.clear()
+
+    options = [f"--set={key}={value}" for key, value in keys.items()]
+    options += [] if diagnose else ["--no-diagnose"]
+    _, printed, _ = in_process("sweep", *options, "--quick", "--jobs=1", "--json")
+
+    assert json.loads(printed)["simulations"] == len(simulated)
+    assert (len(simulated) > 2) == diagnose
 
 
 @pytest.mark.parametrize(

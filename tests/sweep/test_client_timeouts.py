@@ -112,7 +112,7 @@ def row_of(keys, **settings):
         {"protocol": Echo, "failed_nodes": 2, "max_in_flight": 1, "request_timeout": "200ms"},
         {"protocol": Echo, "failed_nodes": 1, "client_retries": "off"},
         {"protocol": Echo, "drop": 0.2},
-        {"protocol": OnlyFirst},
+        {"protocol": OnlyFirst, "request_timeout": "2s"},  # no early retries
         TAKEOVER | {"heartbeat_timeout": "200ms"},
     ],
 )

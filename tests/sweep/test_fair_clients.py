@@ -2,6 +2,7 @@
 
 import json
 import warnings
+from random import Random
 from typing import ClassVar, NamedTuple
 
 import numpy as np
@@ -9,9 +10,9 @@ import pytest
 from shell import ROOT, in_process
 from sizes import sized
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.sweep import provenance_of, read_plan, summarize, sweep
+from paxos_des.sweep import load_table, provenance_of, read_plan, rerun, summarize, sweep
 from paxos_des.sweep.plan import points_of
 from paxos_des.sweep.provenance import scenarios_of
 
@@ -26,6 +27,8 @@ PROTOCOLS = {
     "vr": f"{ROOT}/experiments/viewstamped/vr.py:Replica",
 }
 SEEDS = sized(ci=1, full=10)
+CLOSED = {"arrivals": "closed", "max_in_flight": 1, "clients": 3, "delay": "10ms"}
+CLOSED |= {"warm_up": "1s", "horizon": "1900ms"}
 
 
 class Forward(NamedTuple):
@@ -271,11 +274,217 @@ def test_a_table_with_reordered_columns_and_no_provenance_is_summarized():
     assert len(summarize(table, "availability", by="nodes")) == 1
 
 
-def test_a_comparison_is_rejected_if_a_protocol_has_no_acceptors():
-    protocols = ["multi-paxos", {"front": Leaderless, "back": Redirects}]
+def test_only_a_comparison_goes_on_if_a_protocol_has_no_acceptors():
+    groups, vary = {"front": Leaderless, "back": Redirects}, {"failed_acceptors": [0, 1]}
 
+    points, (reason,) = points_of({"protocol": ["multi-paxos", groups]} | vary, STEADY)
+
+    assert [len(one.scenario.failed_names) for one in points] == [0, 1, 0]
+    assert "front, back" in reason
     with pytest.raises(InputError, match="front, back"):
-        points_of({"protocol": protocols, "failed_acceptors": [0, 1]}, STEADY)
+        points_of(vary, STEADY.replace(protocol=groups))
+
+
+@pytest.mark.parametrize("way", ["keywords", "options", "plan"])
+@pytest.mark.parametrize(
+    "varied", [(), ("acceptors",), ("failed_acceptors",), ("acceptors", "failed_acceptors")]
+)
+@pytest.mark.parametrize(("name", "group"), [("raft", "node"), ("simpy", "acceptor")])
+def test_acceptor_counts_apply_to_a_custom_protocol_alone(name, group, varied, way, tmp_path):
+    keys = {"protocol": PROTOCOLS[name], "acceptors": 7, "failed_acceptors": 2, "horizon": "50ms"}
+    vary = {key: [keys.pop(key)] for key in varied}
+    sets, varies = ([f"{key}={value!r}" for key, value in one.items()] for one in (keys, vary))
+    brief = {"replications": 1, "deadline": "10ms", "diagnose": False}
+
+    if way == "keywords":
+        table = sweep(vary, **keys, **brief)
+    elif way == "plan":
+        (tmp_path / "plan.toml").write_text("\n".join(["[scenario]", *sets, "[vary]", *varies]))
+        table = sweep(**read_plan(tmp_path / "plan.toml"), **brief)
+    else:
+        options = [*(f"--set={one}" for one in sets), *(f"--vary={one}" for one in varies)]
+        in_process("sweep", *options, "--quick", "--deadline=10ms", f"--out={tmp_path}")
+        table = load_table(tmp_path / "table.parquet")
+
+    scenario = rerun(table, 0).scenario
+    assert (len(scenario.groups[group]), scenario.failed_names) == (7, (f"{group}-0", f"{group}-1"))
+
+
+def test_nodes_is_never_overridden_silently():
+    five = STEADY.replace(protocol=Leaderless, nodes=5)
+    compared = {"protocol": ["multi-paxos", Leaderless], "acceptors": [3]}
+
+    assert "3 acceptors, Leaderless has 5 nodes" in warnings_of(brief_sweep, compared, nodes=5)
+    assert "overrides nodes" in warnings_of(brief_sweep, {"acceptors": [3]}, five)
+    assert "overrides nodes" in warnings_of(brief_sweep, {}, five, acceptors=3)
+    assert not warnings_of(brief_sweep, compared)
+    with pytest.raises(InputError, match="acceptors or nodes"):
+        brief_sweep({}, protocol=Leaderless, nodes=5, acceptors=3)
+
+
+@pytest.mark.parametrize("seed", range(sized(ci=3, full=40)))
+@pytest.mark.parametrize("arrivals", ["open", "closed"])
+@pytest.mark.parametrize("name", PROTOCOLS)
+def test_any_majority_has_the_throughput_on_paper(name, arrivals, seed):
+    random = Random(f"{name} {arrivals} {seed}")  # noqa: S311
+    size, clients, delay_ms = random.choice([3, 5, 7]), random.randint(1, 5), random.randint(4, 10)
+    keys = {"acceptors": size, "failed_acceptors": random.randint(0, size // 2), "clients": clients}
+    keys |= {"failed_order": "random", "delay": f"{delay_ms}ms", "arrivals": arrivals}
+    if arrivals == "open":
+        keys |= {"interarrival_min": "125ms", "interarrival_max": "125ms"}
+        expected = 8 * clients
+    else:
+        keys["max_in_flight"] = 1
+        busy = min(clients, 2) if name == "simpy" else clients  # it decides one slot at a time
+        expected = busy * 1_000 / (4 * delay_ms)
+
+    table = sweep(
+        {},
+        protocol=PROTOCOLS[name],
+        warm_up="2s",
+        horizon="4500ms",
+        seed=seed,
+        replications=1,
+        diagnose=False,
+        **keys,
+    )
+
+    assert table["throughput"][0] == pytest.approx(expected, rel=0.02)
+
+
+@pytest.mark.parametrize("name", ["simpy", "raft"])
+def test_the_first_election_costs_no_availability(name):
+    table = sweep({"failed_acceptors": [0, 1, 2]}, protocol=PROTOCOLS[name], replications=3)
+
+    assert list(summarize(table, "availability")["estimate"]) == [1, 1, 0]
+
+
+@pytest.mark.parametrize("nodes", [3, 5])
+def test_a_closed_loop_finds_the_head_of_a_chain(nodes):
+    table = brief_sweep({}, protocol=Chain, nodes=nodes, **CLOSED | {"clients": nodes})
+
+    assert table["throughput"][0] == pytest.approx(nodes / 0.03, rel=0.02)
+
+
+class Serial(Node):
+    def run(self):
+        while True:
+            _, request = yield self.receive(Request)
+            yield self.env.timeout(0.03)
+            self.reply(request)
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"delay": "300ms"},
+        {"links": [{"from": "node-*", "to": "client-*", "delay": "500ms"}]},
+        {"fsync": "300ms"},
+        {"receive_cost": "300ms", "requests": 6},
+        {"requests": 90},
+    ],
+    ids=str,
+)
+def test_a_slow_or_busy_cluster_gets_each_request_once(keys):
+    scenario = Scenario(protocol=Serial, client_routing="sticky", requests=9).replace(**keys)
+
+    assert simulate(scenario).stats.messages["Request"] == scenario.requests
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [{}, {"request_timeout": "2s"}, {"request_timeout": "3s"}, {"client_retries": "off"}],
+    ids=str,
+)
+def test_a_client_obeys_its_settings_and_is_reported_if_blocked(keys):
+    said = warnings_of(brief_sweep, {}, protocol=Leaderless, failed_nodes=1, **CLOSED, **keys)
+
+    assert ("blocked for the whole measurement" in said) if keys else not said
+
+
+class KeepsServingReads(Node):
+    """`node-2` loses the lead at 50 ms, and then responds only to every other request."""
+
+    def on_request(self, request):
+        if self.name != "node-2" or self.now < 0.05 or request.number % 2:
+            self.reply(request)
+
+
+def test_a_client_follows_the_node_that_completes_a_retry():
+    keys = {"request_timeout": "70ms", "warm_up": "400ms", "horizon": "800ms"}
+
+    assert set(brief_sweep({}, protocol=KeepsServingReads, **keys)["latency_us"][0]) == {2_000}
+
+
+@pytest.mark.parametrize("protocol", [Redirects, Forwards])
+def test_a_client_settles_although_every_request_times_out(protocol):
+    keys = CLOSED | {"delay": "40ms", "request_timeout": "25ms", "nodes": 5, "clients": 5}
+
+    assert set(brief_sweep({}, protocol=protocol, **keys)["latency_us"][0]) == {80_000}
+
+
+@pytest.mark.parametrize("routing", ["auto", "round-robin"])
+@pytest.mark.parametrize("protocol", [Redirects, Leaderless])
+def test_redirects_are_blamed_on_a_routing_that_nobody_chose(protocol, routing):
+    scenario = Scenario(protocol=protocol, requests=9, max_in_flight=1, client_routing=routing)
+
+    said = warnings_of(sweep, {}, scenario, replications=1)
+
+    assert ("client_routing" in said) == (protocol is Redirects and routing == "auto")
+
+
+class Lottery(Node):
+    """The seed decides who leads. The leader needs one acknowledgement, and is never replaced."""
+
+    def on_start(self):
+        if self.name == "node-0":
+            self.send(self.nodes, ("leader", self.random.choice(self.nodes)))
+
+    def on_request(self, request):
+        if self.name == self.leader:
+            self.send(self.peers, ("copy", request))
+        else:
+            self.redirect(request, self.leader)
+
+    def on_message(self, sender, message):
+        match message:
+            case "leader", name:
+                self.leader = name
+            case "copy", request:
+                self.send(sender, ("copied", request))
+            case "copied", request:
+                self.reply(request)
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [{"crash": "node-1"}, {"pause": "node-1"}, {"partition": [["node-1"], ["node-0", "node-2"]]}],
+    ids=lambda fault: next(iter(fault)),
+)
+def test_intervals_allow_for_a_fault_that_misses_the_leader(fault):
+    keys = {"faults": [{"at": "200ms", **fault}], "drop": 0.03, "horizon": "500ms"}
+    keys["links"] = [{"from": "node-*", "to": "node-*", "drop": 0}]
+    table = sweep(
+        {},
+        protocol=Lottery,
+        deadline="50ms",
+        replications=sized(ci=150, full=3_000),
+        diagnose=False,
+        **keys,
+    )
+
+    for runs in (3, 5, 10):
+        for column in ("availability", "throughput"):
+            found = summarize(table.assign(trial=table["seed"] // runs), column, by="trial")
+            truth = table[column].mean()
+            assert ((found["low"] <= truth) & (truth <= found["high"])).mean() >= 0.9
+
+
+def test_perfect_runs_print_an_interval_if_the_leader_is_unknown():
+    keys = ('faults=[{at="100ms",crash="node-0"}]', "horizon=400ms")
+    command = ("sweep", "--protocol", f"{__file__}:Redirects", "--quick", "--deadline", "100ms")
+
+    assert "100.0% (15.8" in in_process(*command, *(f"--set={key}" for key in keys))[1]
 
 
 class Elects(Redirects):

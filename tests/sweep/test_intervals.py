@@ -374,6 +374,22 @@ def test_only_combinations_that_both_sides_have_are_compared():
     with pytest.warns(UserWarning, match="left out 1"):
         table = sweep({"acceptors": [1, 3], "failed_acceptors": [0, 2]}, replications=2)
 
-    (row,) = compare(table, "availability", by="acceptors", base=1).to_dict("records")
+    for pool in (True, False):
+        (row,) = compare(table, "availability", "acceptors", 1, pool=pool).to_dict("records")
+        assert (row["estimate"], row["runs"]) == (0, 2)
 
-    assert (row["estimate"], row["runs"]) == (0, 2)
+
+def test_other_keys_are_not_averaged_silently():
+    rows = [
+        (size, failed, seed, size > 2 * failed)
+        for size in (3, 5)
+        for failed in (0, 2)
+        for seed in range(3)
+    ]
+    table = pd.DataFrame(rows, columns=["size", "failed", "seed", "up"])
+
+    with pytest.warns(UserWarning, match="averages over the values of failed;"):
+        assert list(compare(table, "up", "size", 3)["estimate"]) == [0.5]
+    each = compare(table, "up", "size", 3, pool=False)
+    assert each[["failed", "size", "estimate"]].to_numpy().tolist() == [[0, 5, 0], [2, 5, 1]]
+    assert list(compare(table[table["failed"] == 2], "up", "size", 3)["estimate"]) == [1]

@@ -1,0 +1,106 @@
+"""Finds the run behind a row of a sweep's table."""
+
+import sys
+import warnings
+from collections.abc import Callable, Hashable, Mapping
+from contextlib import suppress
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from pandas.api.types import is_hashable
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.errors import InputError
+from paxos_des.scenario.edited_files import follow_edits
+from paxos_des.scenario.keys import CommonKeys, attribute_of, declared_keys
+from paxos_des.scenario.parse import convert, reject
+from paxos_des.scenario.protocols import definition_of
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.saved_scenario import _checked_protocol
+from paxos_des.search.failures.trust import admit_code
+from paxos_des.sweep.intervals import check_columns
+from paxos_des.sweep.measured_time import window_of
+from paxos_des.sweep.metrics import Meter
+from paxos_des.sweep.plan import Settings
+from paxos_des.sweep.provenance import is_measured, provenance_of
+from paxos_des.workers.made_with import changes_since
+
+_COMPARED = ("verdict", "simulated_us", "messages", "latency_us")
+"""The columns that show whether a rerun is the same run."""
+
+
+def rerun(
+    table: pd.DataFrame,
+    index: Hashable,
+    *,
+    extend: Callable[[Cluster], object] | None = None,
+    trust: bool = False,
+) -> Run:
+    """Return the `Run` behind `table.loc[index]`, including the settings that the sweep chose.
+
+    The table may be filtered, sorted or loaded from Parquet. You get a warning if the code has
+    changed or the run differs from its row. If the sweep had an `extend` function, pass it again.
+    `trust` allows importing a protocol from outside your project.
+    """
+    check_columns(table, "seed")
+    rows = table.loc[[index]] if is_hashable(index) and index in table.index else table[:0]
+    if len(rows) != 1:
+        reject("rerun", index, "the index label of exactly one row")
+    row, origin = rows.to_dict("records")[0], provenance_of(table)
+    point = _point_of(row, origin)
+    if (origin.get("extend") or extend is not None) and not callable(extend):
+        reject("rerun, extend", extend, "the function that the sweep was given")
+    keys = {"rules": 1} | origin["scenario"] | point["changes"]  # older tables lack `rules`
+    follow_edits(keys["protocol"], sys._getframe(1))
+    scenario = _scenario_of(keys, point["changes"], trust=trust)
+    times = {
+        key: origin[key]
+        for key in ("warm_up", "deadline")
+        if origin.get(key, "failed_at") != "failed_at"
+    }
+    window = window_of(scenario, convert(times, Settings, "rerun"))
+    meters: list[Meter] = []
+    run = simulate(
+        scenario,
+        seed=int(row["seed"]),
+        extend=extend,
+        observe=lambda cluster, _: meters.append(Meter(cluster, window)),
+    )
+    again: dict[str, Any] = {"verdict": run.verdict}
+    if run.verdict != "violated":
+        with suppress(InputError):  # changed code may leave nothing to measure
+            again |= meters[0].row(run)
+    compared = [name for name in _COMPARED if name in again and is_measured(table, name)]
+    problems = []
+    made_with = origin.get("made_with", {}).get(keys["protocol"], {"paxos_des": origin["version"]})
+    if changes := changes_since(made_with, scenario.protocol):
+        problems.append(f"{' and '.join(changes)} changed after the sweep")
+    if different := [name for name in compared if not np.array_equal(row[name], again[name])]:
+        cause = "" if changes else " (has the code changed?)"
+        problems.append(f"the run differs from its row in {', '.join(different)}{cause}")
+    if problems:
+        warnings.warn(f"rerun: {', and '.join(problems)}", stacklevel=2)
+    return run
+
+
+def _point_of(row: Mapping[Any, Any], origin: Mapping[str, Any]) -> dict[str, Any]:
+    for point in origin.get("points", ()):
+        if all(row.get(name) == cell for name, cell in point["columns"].items()):
+            return dict(point)
+    message = (
+        "rerun: cannot tell this row's scenario: expected one table from sweep or load_table, "
+        "with its varied columns unchanged"
+    )
+    raise InputError(message)
+
+
+def _scenario_of(keys: dict[str, Any], changes: Mapping[str, Any], *, trust: bool) -> Scenario:
+    """Import a point's protocol, and omit the keys that only a compared protocol has."""
+    protocol = _checked_protocol(keys, "rerun")
+    admit_code(protocol, "rerun", None, trust=trust)
+    if "protocol" in changes:
+        known = declared_keys(CommonKeys, definition_of(protocol).settings_type)
+        keys = {key: value for key, value in keys.items() if attribute_of(key, known) in known}
+    return Scenario.from_dict(keys, where="rerun").with_given_keys(())

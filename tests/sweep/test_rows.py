@@ -1,0 +1,98 @@
+"""Every row of a sweep leads back to its run."""
+
+import json
+import shlex
+from random import Random
+
+import pandas as pd
+import pytest
+from shell import ROOT, in_process
+from sizes import sized
+
+from paxos_des.errors import InputError
+from paxos_des.sweep import load_table, provenance_of, rerun, sweep
+from paxos_des.sweep.provenance import ATTRIBUTE
+
+pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+
+SIMPY, RAFT = f"{ROOT}/experiments/simpy_paxos.py", f"{ROOT}/experiments/raft/raft.py:Raft"
+PROTOCOLS = [
+    f"--protocol=acceptor={SIMPY}:Acceptor,leader={SIMPY}:Leader",
+    f"--vary=protocol=multi-paxos,{RAFT}",
+    f"--protocol={RAFT}",
+    "--protocol=multi-paxos",
+]
+OPTIONS = [
+    "--vary=drop=0,0.02",
+    "--vary=request_timeout=300ms,2s",
+    "--set=failed_order=random",
+    "--set=acceptors=5",
+    "--set=clients=2",
+    "--set=delay=exponential 2ms",
+    "--warm-up=2s",
+]
+BRIEF = {"replications": 1, "horizon": "600ms", "deadline": "100ms", "diagnose": False}
+ECHO = """
+from paxos_des import Node
+class Echo(Node):
+    def on_request(self, request):
+        self.reply(request)
+"""
+
+
+@pytest.mark.parametrize("seed", range(sized(ci=4, full=60)))
+def test_rerun_and_the_printed_command_reproduce_their_rows(seed, tmp_path):
+    random = Random(seed)  # noqa: S311
+    options = [PROTOCOLS[seed % 4], *random.sample(OPTIONS, 2), f"--seeds={seed}:{seed + 1}"]
+    options += ["--vary=failed_acceptors=1,2", f"--set=failed_at={random.randint(1, 900)}ms"]
+    options += ["--set=interarrival_max=300ms", "--no-diagnose", "--jobs=1", f"--out={tmp_path}"]
+    document = json.loads(in_process("sweep", *options, "--json")[1])
+    table = load_table(tmp_path / "table.parquet").sample(frac=1, random_state=seed)
+
+    availabilities = {}
+    for row in table.itertuples():
+        run = rerun(table[table["failed_acceptors"] == row.failed_acceptors], row.Index)
+        answered = row.latency_us[: len(row.latency_us) - row.unanswered]
+        assert set(answered) <= set(run.stats.reply_us)
+        assert run.stats.simulated_us == row.simulated_us
+        availabilities[run.digest] = row.availability
+
+    _, printed, _ = in_process(*shlex.split(document["worst_command"])[1:], "--json")
+    assert availabilities[json.loads(printed)["digest"]] == table["availability"].min()
+    assert "horizon" in document["chosen"]
+    assert ("client_routing" in document["chosen"]) == (seed % 4 != 3)
+
+
+@pytest.mark.usefixtures("restored_import_path")
+@pytest.mark.parametrize("line", ["# A comment", "self.send(self.peers, 1)"])
+def test_changed_code_is_reported(line, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "echo.py").write_text(ECHO)
+    table = sweep({}, protocol="echo.py", **BRIEF)
+    (tmp_path / "echo.py").write_text(f"{ECHO}        {line}\n")
+
+    with pytest.warns(UserWarning, match=r"your code \(echo.py\) changed") as caught:
+        rerun(table, 0)
+
+    assert ("differs" in str(caught[0].message)) == ("send" in line)
+
+
+def test_a_table_without_rules_has_the_old_clients():
+    table = sweep({}, protocol=RAFT, rules=1, **BRIEF)
+    origin = provenance_of(table)
+    del origin["scenario"]["rules"], origin["made_with"]
+    table.attrs[ATTRIBUTE] = json.dumps(origin)
+
+    assert rerun(table, 0).scenario.rules == 1
+
+
+def test_a_row_is_rejected_unless_its_run_is_known():
+    table = sweep({"acceptors": [1]}, extend=id, **BRIEF)
+    unclear = [table.drop(columns="acceptors"), pd.DataFrame(table.to_dict()), table.loc[[0, 0]]]
+
+    assert rerun(table, 0, extend=id).extend is id
+    for its_table, index in [(table, 1), (table, [0]), *((one, 0) for one in unclear)]:
+        with pytest.raises(InputError, match="rerun: "):
+            rerun(its_table, index, extend=id)
+    with pytest.raises(InputError, match="extend"):
+        rerun(table, 0)
