@@ -77,6 +77,12 @@ class P(Node):
         yield self.sleep(np.random.rand())
         self.learned(0, BUG)
 """
+STICKY = """
+class P(Node):
+    def on_request(self, request):
+        if self.now > 0.5:
+            self.reply(request, BUG)
+"""
 VARIANT = """
 class P(Acceptor):
     def on_restart(self):
@@ -94,6 +100,7 @@ PROTOCOLS = {
     ),
     "chain": (CHAIN, "self.name", "'same'"),
     "starts_run": (STARTS_RUN, "1 / 0", "1"),
+    "sticky": (STICKY, "1 / 0", "1"),
     "variant": (VARIANT, "self.storage.clear()", "random.random()"),
 }
 """The source of each protocol, with the code of its bug and of its fix."""
@@ -103,6 +110,8 @@ def save_bug(name):
     """Run in any release: see `checkouts.call_in`."""
     keys = {"scenario": "own", "nemesis": "none", "drop": 0, "disks": "on"}
     given = {"variant": {}, "starts_run": keys | {"requests": 0}}.get(name, keys)
+    if name == "sticky":
+        given |= {"client_routing": "sticky", "request_timeout": "2s"}
     report = fuzz(**given, protocol="p.py:P", seeds=300, max_failures=1, jobs=1)
     failure = report.bugs[0].failure
     failure.save("failure.json")
@@ -117,6 +126,8 @@ def test_a_saved_bug_reproduces_until_it_is_fixed(release, name, tmp_path, monke
     from checkouts import call_in  # noqa: PLC0415 - a release runs this file, too
     from shell import in_process  # noqa: PLC0415
 
+    if (release, name) == ("a1c57829", "sticky"):
+        pytest.skip("0.9 has no client_routing")
     source, bug, fix = PROTOCOLS[name]
 
     def write(code, comment=""):
