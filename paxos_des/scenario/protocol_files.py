@@ -101,10 +101,11 @@ def load_file(
             is_copy = file.stem.isidentifier() and "-" in known.__name__
             if not (is_shared and is_copy and _imported_as(file.stem) == file):
                 return known
-        if not file.is_file():
-            problem = f"no such file: {describe_input(given)}"
-            raise MissingCodeError.of(problem, where)
-        roots = _prepare_roots(file)
+        try:
+            roots = _prepare_roots(file)
+        except OSError as error:
+            raise_if_from_outside(error)
+            raise not_imported(given, error, where) from error
         errors: list[BaseException] = []
         alone: list[BaseException] = []  # these errors only say that the file needs its package
         for root in roots:

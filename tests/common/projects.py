@@ -28,7 +28,7 @@ CODES = {"ok": CODE.format("'the same'"), "violated": CODE.format("node.name")}
 @pytest.fixture(autouse=True)
 def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sys, "path", sys.path.copy())
+    monkeypatch.setattr(sys, "path", list(filter(None, sys.path)))
     monkeypatch.setattr(own_protocol, "_IMPORTED", {})
     monkeypatch.setattr(own_protocol, "_KINDS", {})
     monkeypatch.setattr(own_protocol, "_FOLDERS", [])
