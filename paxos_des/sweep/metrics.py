@@ -36,7 +36,7 @@ COLUMNS = {
     "(`request_timeout` = deadline / 20)",
     "unanswered": "number of measured requests with no response; they come last in the latency "
     "arrays",
-    "deadline_us": "the response time above which a request is late",
+    "deadline_us": "the response time at which a request is late",
     "latency_us": "time from each request's arrival to its response; a lower bound if there was "
     "none",
     "client_wait_us": "time from each request's arrival until it was first sent, excluding the "

@@ -18,7 +18,7 @@ from paxos_des.scenario.keys import CommonKeys, attribute_of, declared_keys
 from paxos_des.scenario.parse import convert, reject
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.failures.saved_scenario import _checked_protocol
+from paxos_des.search.failures.saved_scenario import checked_protocol
 from paxos_des.search.failures.trust import admit_code
 from paxos_des.sweep.intervals import check_columns
 from paxos_des.sweep.measured_time import window_of
@@ -98,7 +98,7 @@ def _point_of(row: Mapping[Any, Any], origin: Mapping[str, Any]) -> dict[str, An
 
 def _scenario_of(keys: dict[str, Any], changes: Mapping[str, Any], *, trust: bool) -> Scenario:
     """Import a point's protocol, and omit the keys that only a compared protocol has."""
-    protocol = _checked_protocol(keys, "rerun")
+    protocol = checked_protocol(keys, "rerun")
     admit_code(protocol, "rerun", None, trust=trust)
     if "protocol" in changes:
         known = declared_keys(CommonKeys, definition_of(protocol).settings_type)

@@ -1,6 +1,7 @@
 """Every row of a sweep leads back to its run."""
 
 import json
+import re
 import shlex
 from random import Random
 
@@ -9,6 +10,7 @@ import pytest
 from shell import ROOT, in_process
 from sizes import sized
 
+from paxos_des import Node
 from paxos_des.errors import InputError
 from paxos_des.sweep import load_table, provenance_of, rerun, sweep
 from paxos_des.sweep.provenance import ATTRIBUTE
@@ -96,3 +98,50 @@ def test_a_row_is_rejected_unless_its_run_is_known():
             rerun(its_table, index, extend=id)
     with pytest.raises(InputError, match="extend"):
         rerun(table, 0)
+
+
+class SlowCounter(Node):
+    """Takes 1.1 s for each request, and counts a retry again."""
+
+    cluster_sizes, operations, count = (1,), ("next",), 0
+
+    def on_request(self, request):
+        self.env.process(self.commit(request))
+
+    def commit(self, request):
+        count = self.count = self.count + 1
+        yield self.env.timeout(1.1)
+        self.reply(request, count)
+
+
+class CheckedCounter(SlowCounter):
+    model = staticmethod(lambda count, _: ((count or 0) + 1,) * 2)
+
+
+def sweep_of(kind, *words):
+    loop = "--nodes 1 --arrivals closed --max-in-flight 1 --replications 1 --jobs 1"
+    return in_process("sweep", *words, "--protocol", f"{__name__}:{kind.__name__}", *loop.split())
+
+
+def test_a_preset_that_fits_only_with_the_users_keys_still_has_a_command():
+    code, printed, _ = sweep_of(SlowCounter, "lossy", "--faults=[]", "--requests=2", "--json")
+
+    assert code == 0
+    assert in_process(*shlex.split(json.loads(printed)["worst_command"])[1:])[0] == 0
+
+
+def test_measured_delays_do_not_flood_the_output(tmp_path):
+    (file := tmp_path / "delays.txt").write_text("".join(f"{us}us\n" for us in range(1, 3_000)))
+    code, printed, _ = sweep_of(SlowCounter, f"--delay={{kind='samples',file='{file}'}}")
+
+    assert (code, len(printed) < 2_000) == (0, True)
+
+
+def test_the_advice_for_a_slow_protocol_leads_to_its_true_throughput():
+    words = ["--json"]
+    for key in ("request_timeout", "horizon"):
+        words += "--set", re.search(rf"set ({key}=\w+)", sweep_of(CheckedCounter, *words)[1])[1]
+    code, printed, _ = sweep_of(CheckedCounter, *words)
+
+    assert (code, "too short" in printed) == (0, False)
+    assert json.loads(printed)["points"][0]["throughput"] == pytest.approx(1 / 1.1, rel=0.02)

@@ -29,7 +29,7 @@ def scenario_with_code(
     keys: Mapping[str, Any], where: str, folder: Path | None, *, trust: bool
 ) -> Scenario:
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
-    protocol = _checked_protocol(keys, where)
+    protocol = checked_protocol(keys, where)
     try:
         admit_code(protocol, where, folder, trust=trust)
         groups = kinds_of(protocol).keys()
@@ -79,7 +79,7 @@ def naming_versions(made_with: object, libraries: object = "") -> Iterator[None]
 
 def with_saved_keys(scenario: Scenario, keys: Mapping[str, Any], where: str) -> Scenario:
     """Return a scenario with further keys of a file. It keeps its code."""
-    _checked_protocol(keys, where)
+    checked_protocol(keys, where)
     check_lists(keys, where)
     known = scenario.to_full_dict().keys() - CODE_KEYS
     scenario = scenario.replace(**{key: keys[key] for key in keys if key in known})
@@ -133,7 +133,7 @@ def scenario_without_code(keys: Mapping[str, Any], where: str) -> Scenario:
     """Return a scenario that is good for checking a trace, but not for a run. Nothing is
     imported.
     """
-    groups = class_names(_checked_protocol(keys, where))
+    groups = class_names(checked_protocol(keys, where))
     if not groups:
         return Scenario.from_dict(keys, where=where)
     # Only the code can validate these keys, and no check needs them.
@@ -143,7 +143,7 @@ def scenario_without_code(keys: Mapping[str, Any], where: str) -> Scenario:
     return Scenario.from_dict(left, where=where)
 
 
-def _checked_protocol(keys: Mapping[str, Any], where: str) -> str:
+def checked_protocol(keys: Mapping[str, Any], where: str) -> str:
     """Return the name of the protocol, after rejecting all else that would open a file."""
     for key, value in keys.items():
         if "." in key:  # it would add to a table that has been checked without it

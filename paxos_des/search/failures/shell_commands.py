@@ -129,8 +129,14 @@ def without_subjects(scenario: Scenario, doubts: Iterable[Doubt]) -> Scenario:
 
 
 def _usual_keys(scenario: Scenario) -> dict[str, object]:
-    preset = Scenario.named(_preset_name(scenario))
-    return preset.replace(protocol=scenario.protocol).to_full_dict()
+    return _preset_with_protocol(scenario).to_full_dict()
+
+
+def _preset_with_protocol(scenario: Scenario) -> Scenario:
+    """Return what a command's `--set` options change. It may be invalid without them."""
+    draft = Scenario.named(_preset_name(scenario))._draft()
+    draft._change({"protocol": scenario.protocol}, "")
+    return draft
 
 
 def scenario_words(scenario: Scenario, kept: Iterable[str] = ()) -> list[str]:
@@ -140,7 +146,7 @@ def scenario_words(scenario: Scenario, kept: Iterable[str] = ()) -> list[str]:
     protocol, name = scenario.protocol, _preset_name(scenario)
     preset = Scenario.named(name)
     words = [name] if preset.protocol == protocol else [name, "--protocol", protocol]
-    usual, kept = preset.replace(protocol=protocol).to_dict(), set(kept) - {"protocol"}
+    usual, kept = _preset_with_protocol(scenario).to_dict(), set(kept) - {"protocol"}
     for key, value in scenario.to_dict().items():
         if value != usual.get(key) or key in kept:
             words += _setting_words(key, value)
