@@ -74,6 +74,8 @@ def loop_in_a_shell(file, start=("-P", "-m", "paxos_des"), jobs=1):
         assert "the same as when" in python(*pasted, code=1)
 
     write(file, codes["ok"])
+    if jobs > 1:  # a search finds this bug before its workers start
+        assert "worker" not in python(*start, "fuzz", file, "--seeds=300", "--jobs=2", code=0)
     assert "searching similar runs" in python(*replay, code=0)
     python("-P", "-m", "pytest", "found", code=0)
 

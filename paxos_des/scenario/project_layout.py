@@ -9,6 +9,7 @@ from pathlib import Path
 from paxos_des.names import is_of_package
 
 _ROOT_MARKS = (".git", "pyproject.toml")
+_LONG_STRING = re.compile(r"(\"{3}|'{3}).*?\1", re.DOTALL)  # a docstring may show how to import
 _IMPORT = re.compile(
     r"(?:^|[\r\n;])[ \t]*(?:from +([\w.]+) +)?import\b *(\([^)]*\)|[^\r\n;#]*)",
 )
@@ -85,7 +86,7 @@ def all_imports(start: Path) -> Iterator[tuple[Path, Path | None]]:
 def imported_names(file: Path) -> Iterator[str]:
     """Yield the dotted names in a file's import statements: `a` and `a.b` for `from a import b`."""
     source = file.read_bytes().decode("utf-8-sig", "replace")
-    for module, members in _IMPORT.findall(source):
+    for module, members in _IMPORT.findall(_LONG_STRING.sub("", source)):
         if module:
             yield module
         prefix = f"{module}." if module.strip(".") else module

@@ -37,7 +37,7 @@ def project(tmp_path, monkeypatch):
     yield tmp_path
     protocol_files.FALLBACKS.clear()
     for name in sorted(sys.modules.keys() - before, reverse=True):
-        if str(tmp_path) in repr(sys.modules[name]):
+        if str(tmp_path) in repr(getattr(sys.modules[name], "__spec__", None)):
             loaded_code.SOURCES.pop(sys.modules.pop(name), None)
 
 

@@ -34,7 +34,7 @@ def module_of(protocol):
 )
 def test_a_file_hides_no_module_and_keeps_its_name_when_edited(file, module):
     for expected, code in CODES.items():
-        write(file, code)
+        write(file, f"'''Usage:\nimport solo\n'''{code}")
         assert (verdict(file), module_of(file)) == (expected, module)
 
 
