@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Collection
 from contextlib import suppress
+from functools import cache
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import find_spec, spec_from_file_location
 from itertools import count
@@ -93,7 +94,11 @@ def loaded_modules() -> list[ModuleType]:
 
 
 def _editable_file(module: ModuleType) -> Path | None:
-    name, file = str(vars(module).get("__name__")), str(vars(module).get("__file__"))
+    return _editable_path(str(vars(module).get("__name__")), str(vars(module).get("__file__")))
+
+
+@cache  # each import asks about every module
+def _editable_path(name: str, file: str) -> Path | None:
     is_python = name.partition(".")[0] in sys.stdlib_module_names
     is_fixed = is_python or is_of_package(name) or INSTALLED.search(file)
     return None if is_fixed or not file.endswith(".py") else Path(file).resolve()
