@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from projects import CODES, project, write  # noqa: F401 - a fixture
+from projects import CODE, CODES, project, write  # noqa: F401 - a fixture
 from shell import in_process
 
 from paxos_des import InputError, Scenario, simulate
@@ -143,18 +143,19 @@ def test_a_renamed_role_has_to_keep_its_group():
 
 
 @pytest.mark.extras
-@pytest.mark.parametrize(("mode", "verdict"), [(0, "violated"), (2, "ok")])
-def test_an_edited_helper_gets_a_warning_unless_ipython_reloads_it(mode, verdict):
-    write("solo.py", CODES["violated"])
-    write("heir.py", "from solo import Member")
-    run = "print('is', simulate('own', protocol='heir.py', requests=1).verdict)"
+def test_autoreload_does_not_hide_a_helper_that_it_cannot_update():
+    write("cord.py", "IS_BUGGY = False")
+    write("solo.py", "from cord import IS_BUGGY" + CODE.format("node.name if IS_BUGGY else 1"))
+    run = "print('is', simulate('own', protocol='solo.py', requests=1).verdict)"
+    edit = "import pathlib; pathlib.Path('cord.py').write_text('IS_BUGGY = True')"
     printed = run_cells(
-        f"%load_ext autoreload\n%autoreload {mode}", "from paxos_des import simulate", run,
-        f"import pathlib; pathlib.Path('solo.py').write_text({CODES['ok']!r})", run,
-    )  # fmt: skip
+        "%load_ext autoreload\n%autoreload 2",
+        "from paxos_des import simulate",
+        run,
+        f"{edit}; {run}",
+    )
 
-    assert re.findall(r"^is (\w+)", printed, re.MULTILINE) == ["violated", verdict]
-    assert ("the old code runs" in printed) == (verdict == "violated")
+    assert "cord.py changed after the import" in printed
 
 
 def test_a_replay_saves_the_trace_of_its_violation():

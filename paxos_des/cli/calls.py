@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout, suppress
 from importlib import import_module
+from os.path import lexists
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +17,7 @@ WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 _PRINTABLE = ("trace", "html", "svg", "csv")
 """The options whose file can go to standard output."""
 _PYTHON_FILE = re.compile(r"\.py(:\w+)?$", re.IGNORECASE)
-_CLASS_IN_MODULE = re.compile(r"[\w.]{2,200}:\w{1,50}")
+_CLASS_IN_MODULE = re.compile(r"[\w.]+:\w+")
 _IN_REAL_TIME = ("fuzz", "shrink")
 """Their `--max-seconds` includes the imports, which take seconds on a busy machine."""
 
@@ -46,7 +47,7 @@ def _name_protocol(params: dict[str, Any]) -> None:
     """Take a Python file in place of a scenario for `--protocol`, and add the class of a file."""
     for key in ("scenario", "plan"):
         given = str(params.get(key))
-        is_class = _CLASS_IN_MODULE.fullmatch(given) and not Path(given).exists()
+        is_class = _CLASS_IN_MODULE.fullmatch(given) and not lexists(given)
         if is_class or _PYTHON_FILE.search(given):
             if params["protocol"] is not None:
                 both = f"both {describe_input(given)} and --protocol"

@@ -3,7 +3,6 @@
 import sys
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from traceback import walk_stack
 from types import FrameType
 
@@ -44,8 +43,6 @@ def follow_edits(protocol: object, caller: FrameType | None, *, may_reload: bool
         is_path = is_bare_file(name) or ".py:" in name
         may_copy = is_path and is_alone and not is_given(name) and edited == sources[:1]
         if not (may_copy or all(map(_is_replaceable, edited))):
-            if _has_autoreload():
-                continue
             advice = "restart Python"
         elif _is_simulating(caller):
             advice = "pass its name again after the running search or test has ended"
@@ -57,7 +54,7 @@ def follow_edits(protocol: object, caller: FrameType | None, *, may_reload: bool
                     unload(source.module)
             continue
         names = ", ".join(source.file.name for source in edited)
-        warn_about_input(f"{names} changed after the import, but the old code runs: {advice}")
+        warn_about_input(f"{names} changed after the import, so old code may still run: {advice}")
 
 
 def _warn_of_stale_imports(protocol: object) -> None:
@@ -73,17 +70,9 @@ def _warn_of_stale_imports(protocol: object) -> None:
             return
         elif other := hidden_file(module.__name__):
             warn_about_input(f"{start} {source.file}, which hides {other}: rename one")
-        elif source.is_outdated() and not _has_autoreload():
-            warn_about_input(f"{start} an old version of {source.file.name}: use importlib.reload")
-
-
-def _has_autoreload() -> bool:
-    """Return whether `%autoreload 2` is on. It patches functions without reloading their module."""
-    with suppress(KeyError, AttributeError):
-        magics = sys.modules["IPython"].get_ipython().magics_manager.registry
-        reloader = magics["AutoreloadMagics"]._reloader
-        return bool(reloader.enabled and reloader.check_all)
-    return False
+        elif source.is_outdated():
+            doubt = f"{protocol.__name__} may come from an old version of {source.file.name}"
+            warn_about_input(f"{doubt}: use importlib.reload")
 
 
 def _is_replaceable(source: ModuleSource) -> bool:
