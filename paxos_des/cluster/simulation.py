@@ -70,6 +70,12 @@ def counting_simulations() -> Iterator[SimulationCount]:
         _COUNT.reset(token)
 
 
+def add_to_count(simulations: int) -> None:
+    """Add to the innermost `counting_simulations` block, if there is one."""
+    if (count := _COUNT.get()) is not None:
+        count.total += simulations
+
+
 class Simulation:
     """A run that you drive: call `start`, then `advance` or `step` as needed, then `finish`.
 
@@ -92,8 +98,7 @@ class Simulation:
         stop_at: Collection[str] | None = None,
         is_quiet: bool = False,
     ) -> None:
-        if (count := _COUNT.get()) is not None:
-            count.total += 1
+        add_to_count(1)
         scenario = as_scenario(scenario)
         self.scenario, self.choices, self.trace = scenario, choices, trace
         stop_at = None if stop_at is None else current_checks(scenario, stop_at)

@@ -80,9 +80,12 @@ def test_a_sweep_without_late_requests_runs_only_its_seeds(is_saved, simulated, 
     ],
     ids=lambda keys: next(iter(keys)),
 )
-def test_a_sweep_counts_its_simulations_and_can_skip_the_extra_ones(keys, diagnose, simulated):
-    table = sweep({}, replications=2, diagnose=diagnose, **keys)
-    assert table.attrs["simulations"] == len(simulated)
+def test_a_sweep_counts_its_simulations_and_can_skip_the_extra_ones(
+    keys, diagnose, simulated, caplog
+):
+    caplog.set_level("INFO", "paxos_des.sweep")
+    sweep({}, replications=2, diagnose=diagnose, **keys)
+    assert f"2 rows took {len(simulated)} simulations" in caplog.messages
     simulated.clear()
 
     options = [f"--set={key}={value}" for key, value in keys.items()]

@@ -99,7 +99,7 @@ def test_a_table_that_is_read_again_gives_the_same_csv(file):
 
     with np.printoptions(threshold=7):
         assert again[again["seed"] == 1].to_csv() == table[table["seed"] == 1].to_csv()
-    assert again.attrs | {"simulations": 4} == table.attrs
+    assert again.attrs == table.attrs
 
 
 @pytest.mark.parametrize(
