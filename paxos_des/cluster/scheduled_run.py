@@ -280,8 +280,8 @@ def _schedule_of(
     """
     # By number: how often each event happened, and when; None for a message that was lost.
     happened: dict[int, list[int | None]] = {}
-    for count, (action, event) in enumerate(env.executed, 1):
-        at_us = None if action == "lose" else count * env.step_us
+    for time_us, (action, event) in zip(env.executed_us, env.executed, strict=True):
+        at_us = None if action == "lose" else time_us
         happened.setdefault(env.copies.get(event.number, event.number), []).append(at_us)
     copies: dict[tuple[tuple[NodeId, ...], str], int] = {}
     overrides, end_us = list(operations), _end_us(scenario, env)
@@ -293,7 +293,7 @@ def _schedule_of(
         if (times_us := happened.get(event.number)) is not None:
             delays_us = [None if at_us is None else at_us - since_us for at_us in times_us]
         elif ends_in_time and event.number not in env.withdrawn_us:
-            delays_us = [max(default_us, (len(env.executed) + 1) * env.step_us - since_us)]
+            delays_us = [max(default_us, max(env.executed_us, default=0) + env.step_us - since_us)]
         else:
             gone_us = env.withdrawn_us.get(event.number, end_us) - since_us
             overrides += _postponed(key, gone_us, default_us, scenario.horizon_us)
@@ -313,8 +313,7 @@ def _crashes(env: ScheduledEnvironment) -> tuple[Choice, ...]:
     """Return the crashes of a run, as faults that a schedule injects."""
     faults: list[Fault] = []
     last: dict[NodeId, int] = {}
-    for count, (_, event) in enumerate(env.executed, 1):
-        at_us = count * env.step_us
+    for at_us, (_, event) in zip(env.executed_us, env.executed, strict=True):
         if event.kind == "crash":
             last[event.node] = len(faults)
             faults.append(Fault(at_us, "crash", (event.node,)))

@@ -60,6 +60,8 @@ class ScheduledEnvironment(DeterministicEnvironment):
         self.enabled: list[EnabledEvent] = []  # ordered by number
         self._enabled_calls: list[Call] = []
         self.executed: list[tuple[Action, EnabledEvent]] = []  # in order
+        self.executed_us: list[int] = []  # when
+        self.waited_us = 0  # a scheduler may add to this, to let time pass before its choice
         # Each message, timer and fsync that was enabled, when, and how long it takes in the default
         # schedule.
         self.history: list[tuple[EnabledEvent, int, int]] = []
@@ -117,7 +119,7 @@ class ScheduledEnvironment(DeterministicEnvironment):
         none, make the other calls before a time.
         """
         enabled, queue, steps = self.enabled, self._queue, self.executed_calls
-        at_us = (steps + 1) * self.step_us
+        at_us = (steps + 1) * self.step_us + self.waited_us
         if queue and queue[0][0] < at_us:
             self._make_calls((min(at_us, until_us),))
         is_over = self.has_stopped or steps >= self._steps_max or not self._now <= at_us < until_us
@@ -133,6 +135,7 @@ class ScheduledEnvironment(DeterministicEnvironment):
             self._make_calls((until_us,))
             return None
         action, place = choice
+        at_us = (steps + 1) * self.step_us + self.waited_us
         event, call = enabled.pop(place), self._enabled_calls.pop(place)
         if queue and queue[0][0] <= at_us and self._make_calls((at_us, event.number)):
             return None
@@ -140,6 +143,7 @@ class ScheduledEnvironment(DeterministicEnvironment):
         if action != "happen":
             action = self._change(action, event, call)
         self.executed.append((action, event))
+        self.executed_us.append(at_us)
         if action != "lose":
             call[2](call[3])
         return event

@@ -8,7 +8,6 @@ from sizes import sized
 from experiments import simpy_paxos
 from paxos_des import Scenario, simulate
 from paxos_des.checks import CHECKS
-from paxos_des.errors import InputError
 from paxos_des.search import explore, fuzz
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.testing import assert_fixed
@@ -111,6 +110,10 @@ def test_the_example_works_with_the_adversarial_pump():
     assert simulate(Scenario(protocol=PROTOCOL, pump="adversarial", requests=2)).verdict == "ok"
 
 
-def test_explore_says_that_it_does_not_support_the_environment():
-    with pytest.raises(InputError, match=r"it uses self\.env"):
-        explore(Scenario(protocol=PROTOCOL, requests=1))
+def test_explore_checks_one_request():
+    with pytest.warns(UserWarning, match="no two values competed for a slot; try --set requests=2"):
+        found = explore(
+            Scenario(protocol=PROTOCOL, nodes={"leader": 2, "acceptor": 1}, requests=1), timeouts=2
+        )
+
+    assert found.reason.endswith("learned-chosen, ballots, promises, proposals")

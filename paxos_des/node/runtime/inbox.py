@@ -53,6 +53,12 @@ class Inbox:
     def is_empty(self) -> bool:
         return not self._kept
 
+    def roots(self) -> list[Any]:
+        """Return what determines the future of the inbox, without addresses and counters."""
+        kept = sorted(one for queue in self._kept.values() for one in queue)
+        waiting = [one[0] if type(at) is int else (at, one[0]) for at, one in self.waiting.items()]
+        return [self.run, waiting, [one[1:] for one in kept]]
+
     def put(self, sender: NodeId, message: object, handler: object) -> bool:
         """Resume the process that has waited longest for such a message, or else keep it. Return
         False instead of keeping it if the node has written the `handler` for it.

@@ -1,32 +1,55 @@
 """Compares whole nodes between two events, for a search through their states.
 
-Timers, messages on their way, disks and started processes belong to the platform. What nodes have
-learned, and the dicts of invariants, belong to the roster.
+Timers, messages on their way and disks belong to the platform. What nodes have learned, and the
+dicts of invariants, belong to the roster.
 """
 
+import gc
 import sys
 from collections import OrderedDict, deque
-from collections.abc import Container, Hashable, Iterator
+from collections.abc import Container, Hashable, Iterable, Iterator
 from contextlib import suppress
+from copy import copy
 from enum import Enum
 from functools import lru_cache
 from itertools import count
 from pickle import PickleError
-from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    CoroutineType,
+    FunctionType,
+    GeneratorType,
+    MethodType,
+    ModuleType,
+)
 from typing import Any
 
-from paxos_des.errors import mismatch, refuse
+from simpy import Event
+from simpy.events import PENDING
+
+from paxos_des.errors import describe_call, mismatch, refuse
 from paxos_des.node import StoredLog, StoredMap
-from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.values import state_key
 from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
+from paxos_des.support.suspended import are_generators_readable, suspended_state
+from paxos_des.support.unknown_numbers import UnknownNumber
+
+_DICTS: Any = {}, OrderedDict()
+_VIEWS: Any = [view for one in _DICTS for view in (one.keys(), one.values(), one.items())]
+_REFERENCES = frozenset((CellType, *map(type, _VIEWS)))
+_ITERATORS = frozenset(
+    map(type, (*map(iter, [*_VIEWS, set(), deque()]), *map(reversed, [*_VIEWS, deque()])))
+)
+"""These fail if their collection changes its size."""
 
 
 class UncopyableStateError(TypeError):
     """A node holds state that cannot be copied."""
 
     attribute = ""  # the node's attribute that leads to this state
+    place = ""  # where the process waits, if one holds this state
 
 
 def _uncopyable(path: str, expected: str, got: str) -> UncopyableStateError:
@@ -36,46 +59,37 @@ def _uncopyable(path: str, expected: str, got: str) -> UncopyableStateError:
     return error
 
 
-def node_key(runtime: Runtime, shared: Container[int] = ()) -> Hashable:
-    """Return a key that is the same only for nodes that will act alike. `shared` has the `id` of
-    objects outside the node that do not change, such as `MISSING = object()`.
-
-    State that cannot be copied, such as a generator, is a TypeError that names the attribute.
-    """
-    where = type(runtime.node).__name__
-    if runtime.inbox is not None:
-        refuse(_uncopyable(f"{where}.run", "handlers", "a process, which cannot be copied"))
-    node = Walk(shared, runtime).key(runtime.node, where)
-    names = frozenset(Walk(shared).key(one, where) for one in runtime.timer_names.items())
-    return node, runtime.has_started, runtime.leader, names
-
-
 class Walk:
-    """Visits all objects that a value refers to. One that it meets again is named by its number."""
+    """Visits all objects that a value refers to. One that it meets again is named by its number.
 
-    def __init__(self, shared: Container[int] = (), outside: object = None) -> None:
-        self._shared = shared
+    `shared` has the `id` of objects that do not change, such as `MISSING = object()`. `outside` are
+    the parts of the simulator that a node refers to; without them, the value must be data.
+    """
+
+    def __init__(self, shared: Container[int] = (), *outside: object) -> None:
+        self._shared, self._is_data = shared, not outside
         # By `id`, with the object: it stays alive, so that no other one gets its `id`.
-        self.seen: dict[int, tuple[int, object]] = {id(outside): (0, outside)}
+        self.seen: dict[int, tuple[int, Any]] = {}
+        for one in outside:
+            self.seen.setdefault(id(one), (len(self.seen), one))
 
     def key(self, value: Any, where: str) -> Hashable:  # noqa: ANN401, PLR0911 - any attribute
         """Return a key that is the same only for values that differ at most in the order of sets
-        and in the identity of constants.
+        and in the identity of constants. State that has none is a TypeError that names it.
         """
-        kind = type(value)
+        kind: Any = type(value)
         if kind in SCALARS or kind in CONSTANT_STRUCTS:
             return state_key(value)
-        if isinstance(value, (type, FunctionType, BuiltinFunctionType)):
-            _require_no_state(value, where)
-            return value
+        if id(value) in self.seen:
+            return "again", self.seen[id(value)][0]
+        if _is_executable(kind) or value is PENDING:
+            return self._executable(value, where)
         is_constant = IS_CONSTANT[kind](value)
         if kind in CONSTANT_STRUCTS:  # `IS_CONSTANT` has just met it
             return state_key(value)
         if isinstance(value, Enum) or (not is_constant and id(value) in self._shared):
             return "shared", id(value)
         if not is_constant:
-            if id(value) in self.seen:
-                return "again", self.seen[id(value)][0]
             self.seen[id(value)] = len(self.seen), value
         if kind is tuple or kind is list or kind is dict:  # the same as below, but faster
             held = (*value, *value.values()) if kind is dict else value
@@ -84,6 +98,35 @@ class Walk:
         parts = [(step, self.key(part, where + step)) for step, part in _parts(value, where)]
         return kind, members, *parts
 
+    def _executable(self, value: Any, where: str) -> Hashable:  # noqa: ANN401 - see `_is_executable`
+        kind: Any = type(value)
+        if kind is UnknownNumber:
+            return kind, state_key((value.low, value.high))
+        if isinstance(value, (type, ModuleType)) or value is PENDING or id(value) in self._shared:
+            return kind, value if kind.__hash__ else id(value)
+        if self._is_data and kind is not MethodType:
+            _require_no_state(value, where)
+        self.seen[id(value)] = len(self.seen), value
+        if kind is GeneratorType or kind is CoroutineType:
+            return self._process(value, where)
+        head, parts = _split(value)
+        return kind, head, *[self.key(part, where) for part in parts]
+
+    def _process(self, steps: Any, where: str) -> Hashable:  # noqa: ANN401 - a generator or a coroutine
+        frame = steps.gi_frame if type(steps) is GeneratorType else steps.cr_frame
+        if frame is None:
+            return "ended", type(steps).__name__
+        if not are_generators_readable():
+            refuse(_uncopyable(where, "handlers", "a process, whose state this Python hides"))
+        position, variables, rest = suspended_state(steps, frame)
+        where = frame.f_code.co_name
+        try:
+            keys = [self.key(value, f"{where}.{name}") for name, value in variables.items()]
+            return position, *variables, *keys, *[self.key(part, where) for part in rest]
+        except UncopyableStateError as error:
+            error.place = error.place or describe_call(frame.f_code, frame.f_lineno)
+            raise
+
     def _members(self, members: Any, where: str) -> Hashable:  # noqa: ANN401 - any set
         found = list((set if isinstance(members, set) else frozenset).__iter__(members))
         if all(IS_CONSTANT[type(one)](one) for one in found):
@@ -91,17 +134,50 @@ class Walk:
 
         def rank(member: object) -> int:
             """Give the members their numbers in an order that does not depend on addresses."""
-            trial = Walk(self._shared)
+            trial = copy(self)
             trial.seen = dict(self.seen)
             return hash(trial.key(member, where))
 
         return tuple([self.key(one, where) for one in sorted(found, key=rank)])
 
 
+@lru_cache(maxsize=1024)
+def _is_executable(kind: type) -> bool:
+    """Return whether a class is one of those that code and suspended processes consist of."""
+    code = type, ModuleType, FunctionType, BuiltinFunctionType, MethodType
+    running = GeneratorType, CoroutineType, Event, UnknownNumber
+    return issubclass(kind, (*code, *running, *_REFERENCES, *_ITERATORS))
+
+
+def _split(value: Any) -> tuple[Hashable, Iterable[Any]]:  # noqa: ANN401, PLR0911 - see `_is_executable`
+    """Return what identifies an object that is not plain data, and the parts to visit."""
+    kind = type(value)
+    if kind is MethodType:
+        return None, (value.__func__, value.__self__)
+    if kind is FunctionType:
+        held = value.__closure__, value.__defaults__, value.__kwdefaults__, vars(value) or None
+        return (value.__code__, id(value.__globals__)), held
+    if isinstance(value, BuiltinFunctionType):
+        return value.__qualname__, (value.__self__,)
+    if kind in _REFERENCES:
+        return None, gc.get_referents(value)
+    if kind in _ITERATORS:
+        source = [one for one in gc.get_referents(value) if type(one) is not tuple]
+        try:
+            return value.__length_hint__(), (*source, list(copy(value)))
+        except RuntimeError:  # the size has changed, which hides the position: merge with no other
+            return object(), source
+    attributes = dict(_attributes_of(value))  # of an event
+    if attributes.get("callbacks") is None:
+        attributes.pop("expiry", None)  # of a `receive` that has ended
+    else:
+        attributes["callbacks"] = list(value.callbacks)
+    names = tuple(sorted(attributes))
+    return names, (*map(attributes.get, names), *(value if isinstance(value, tuple) else ()))
+
+
 def _parts(value: Any, where: str) -> list[tuple[str, Any]]:  # noqa: ANN401 - any attribute
     """Return what an object consists of, each with the way to it; but not the members of a set."""
-    if isinstance(value, MethodType):
-        return [("", value.__func__), ("", value.__self__)]
     content, attributes = content_of(value, where)
     named = ((f".{name}", attributes[name]) for name in sorted(attributes))
     return [*(("", part) for part in content), *named]

@@ -24,6 +24,7 @@ from paxos_des.node.values.objects import (
     part_of_simulation,
     undeclared_attributes,
 )
+from paxos_des.support.unknown_numbers import UnknownNumber
 
 _ALLOWED = (
     "None, a bool, an int, a float, a str, bytes, or a tuple, list, dict, set or object that "
@@ -75,6 +76,8 @@ class ObjectCopier:
             return value
         if id(value) in self._copies:
             return self._copies[id(value)]
+        if kind is UnknownNumber:
+            value.refuse()
         if part := part_of_simulation(kind):
             got = f"{part}, which cannot be copied (leave it out, or use the node's name)"
             refuse(TypeError(mismatch(where, "data", got)))

@@ -25,10 +25,7 @@ class BreadthFirst:
     def __init__(self, scope: Scope, local: LocalStates, judge: Judge, moves: Moves) -> None:
         self.visited: dict[ClusterState, tuple[ClusterState, Move] | None] = {}  # and from where
         self._scope, self._local, self._judge, self._moves = scope, local, judge, moves
-        running = (
-            one for one in scope.scenario.node_names if one not in scope.scenario.failed_names
-        )
-        self._places = {name: place for place, name in enumerate(running)}
+        self._places = {name: place for place, name in enumerate(local.running)}
         self._watched = [self._places[name] for name in judge.watched]
         self._last: tuple[ClusterState, Move] | None = None
         self._opening: list[NodeStep] = []  # the crashes during the start that was tried last

@@ -5,13 +5,14 @@ than a deep copy.
 """
 
 from collections.abc import Callable, Hashable, Iterator
+from contextlib import closing
 from functools import cache
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.instance_checks import hidden_checks, too_late
 from paxos_des.errors import InputError
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, invariant_name
 from paxos_des.node import Node, Write
 from paxos_des.node.runtime.client import Client
 from paxos_des.node.runtime.declared_checks import (
@@ -23,11 +24,14 @@ from paxos_des.node.runtime.declared_checks import (
 from paxos_des.node.runtime.node_copies import Walk
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.values import value_key
-from paxos_des.search.exploring.probe import Probe
+from paxos_des.search.exploring.alarms import Alarm, expiries
+from paxos_des.search.exploring.probe import REPORT, Probe
 from paxos_des.search.exploring.scope import Scope
 from paxos_des.search.exploring.shared_state import SharedState
 
 T = TypeVar("T")
+_OTHER_SAMPLES = (1.0, 0.6180339887, 1.234567e-10)
+"""An event that turns unknown numbers into text must have the same effect with each of these."""
 
 
 class Numbering(list[T], Generic[T]):
@@ -44,7 +48,7 @@ class Numbering(list[T], Generic[T]):
 
 
 class Input(NamedTuple):
-    """A message or, without a sender, a timer."""
+    """A message or, without a sender, the alarms that expire."""
 
     node: NodeId
     sender: NodeId
@@ -68,20 +72,36 @@ class Effect(NamedTuple):
     writes: int = 0
     has_answer: bool = False
     error: tuple[str, str] | None = None
+    alarms: tuple[Alarm, ...] = ()  # those that run afterwards
 
 
 Starts = dict[tuple[int, ...], Effect]
 """The ways to start. A key has, for each crash during the start, how many writes became durable."""
 
 
-class LocalStates:
-    """The states of the nodes of a cluster. `tick` is called before a node runs."""
+class InboxNeededError(Exception):
+    """Restarts a search, because the messages for this node cannot wait in the network."""
 
-    def __init__(self, scope: Scope, cluster: Cluster, tick: Callable[[], object]) -> None:
+
+class LocalStates:
+    """The states of the nodes of a cluster. `tick` is called before a node runs.
+
+    A message that no process waits for stays in the network, except at nodes `with_inbox`.
+    """
+
+    def __init__(
+        self, scope: Scope, cluster: Cluster, tick: Callable[[], object], with_inbox: set[NodeId]
+    ) -> None:
+        failed = scope.scenario.failed_names
+        self.running = [one for one in scope.scenario.node_names if one not in failed]
+        self._with_inbox = with_inbox
+        self.has_timers = self.has_env = False  # in any state of any server
+        self.has_unknown_numbers = False  # at a node that has raised an exception
         self.lives: Numbering[Life] = Numbering()
         self.inputs: Numbering[Input] = Numbering()
         self.facts: Numbering[tuple[NodeId, Any, Any]] = Numbering()  # who has learned what, where
-        self.timers: dict[int, list[int]] = {}  # by state
+        self.alarms: dict[int, tuple[Alarm, ...]] = {}  # by state, if the scope has timeouts
+        self.expiries = cache(self._expiries)
         self.effect, self.crash = cache(self._effect), cache(self._crash)
         self._cluster, self._scope, self._tick = cluster, scope, tick
         self._operations = scope.operations(scope.seed)
@@ -97,7 +117,8 @@ class LocalStates:
 
     def _note_unevaluated(self, declared: Declared) -> None:
         obstacles = self._skipped if declared.may_be_intended else self.unevaluated
-        obstacles.setdefault(declared.check, declared.obstacle)
+        if self._scope.selects_invariant(declared.check):
+            obstacles.setdefault(declared.check, declared.obstacle)
 
     def _find_invariants(self) -> list[Callable[..., object]]:
         """Return the invariants of the classes, and those that the nodes set when they start."""
@@ -105,9 +126,10 @@ class LocalStates:
         found = [function for kind in scenario.definition.classes for function in kind.invariants]
         for name in scenario.roles.servers if scenario.has_user_code else ():
             if name not in scenario.failed_names:
-                node = self.probe(Life(name, None)).runtime.node
-                found += [one.function for one in _invariants_of(node) if one.obstacle is None]
-        return found
+                with closing(self.probe(Life(name, None))) as probe:
+                    declared = _invariants_of(probe.runtime.node)
+                    found += [one.function for one in declared if one.obstacle is None]
+        return [one for one in found if self._scope.selects_invariant(invariant_name(one))]
 
     def new_roster(self) -> Roster:
         roster = self._cluster.roster
@@ -125,23 +147,26 @@ class LocalStates:
         if self._roster.has_early_output and self._scope.budget.crashes:
             yield "crashes that lose writes of an earlier handler, which waits=False can reveal"
 
-    def probe(self, life: Life) -> Probe:
-        """Return a new node in a state."""
+    def probe(self, life: Life, sampled_at: float = 0) -> Probe:
+        """Return a new node in a state, which the caller has to close."""
         self._tick()
         disk = list(life.disk or ())
         probe = Probe(life.node, lambda: self._create(life.node), self._roster, disk)
-        runtime = probe.runtime
+        runtime, probe.sampled_at = probe.runtime, sampled_at
         if life.disk is not None:
             runtime.restore(life.disk)
-        probe.handle(runtime.start, is_restart=life.disk is not None)
-        for number in life.inputs:
-            _, sender, content = self.inputs[number]
-            if sender:
-                probe.handle(runtime.on_message, sender, content)
-            else:
-                probe.timers.pop(content, None)
-                probe.handle(runtime.on_timer, content)
-        self.shared.require_unchanged()
+        try:
+            probe.handle(runtime.start, is_restart=life.disk is not None)
+            for number in life.inputs:
+                _, sender, content = self.inputs[number]
+                if sender:
+                    probe.handle(runtime.on_message, sender, content)
+                else:
+                    probe.fire(content)
+            self.shared.require_unchanged()
+        except BaseException:
+            probe.close()
+            raise
         return probe
 
     def _create(self, name: NodeId) -> Node | type[Node]:
@@ -151,31 +176,58 @@ class LocalStates:
             node.first_leader = tuple(map(node.first_leader, range(node.count))).__getitem__
         return node
 
-    def last_effect(self, life: Life) -> Effect:
+    def last_effect(self, life: Life, before: int = -1) -> Effect:
         """Return the effect of the last input of a life, or of its start."""
-        probe, node = self.probe(life), life.node
+        with closing(self.probe(life)) as probe:
+            effect = self._effect_on(probe, life, before)
+            is_sampled = probe.samples and effect.error is None
+        for sampled_at in _OTHER_SAMPLES if is_sampled else ():
+            self.shared.unseen["code that depends on the digits of a printed time or delay"] = None
+            with closing(self.probe(life, sampled_at)) as probe:
+                if self._effect_on(probe, life, before) != effect:
+                    message = (
+                        f"cannot explore {life.node}: it uses the time or a random number in a "
+                        f"string ({probe.sampled_in}); use fuzz"
+                    )
+                    raise InputError(message)
+        return effect
+
+    def _effect_on(self, probe: Probe, life: Life, before: int) -> Effect:
+        node, scope, inbox = life.node, self._scope, probe.runtime.inbox
+        self.has_env |= probe.env is not None
         for number in life.inputs[-1:]:
             content = self.inputs[number].content
             if key_of_data(content) != self._contents[number]:
                 message = f"cannot explore {node}: it changes a frozen {type(content).__name__}"
                 raise InputError(message)
         if probe.error is not None:
+            self.has_unknown_numbers |= probe.has_unknown_numbers
             return Effect((), error=probe.error)
+        if inbox and not inbox.is_empty and node not in self._with_inbox:
+            return Effect((before,))
         for declared in _invariants_of(probe.runtime.node):
             if not any(is_same_function(declared.function, known) for known in self.invariants):
                 self._note_unevaluated(too_late(declared))
-        stored = _key_of_disk(probe.disk) if self._scope.budget.crashes else None
-        state = self.lives.number((node, probe.key(self.shared.objects), stored), life)
-        if state not in self.timers:
-            self.timers[state] = [
-                self._input(node, "", one) for one in sorted(probe.timers, key=repr)
-            ]
+        stored = _key_of_disk(probe.disk) if scope.budget.crashes else None
+        key = probe.key(self.shared.objects)
+        if inbox and probe.needs_inbox and node not in self._with_inbox:
+            raise InboxNeededError(node)
+        alarms, timing = probe.alarms() if scope.budget.timeouts else ((), None)
+        state = self.lives.number((node, key, stored, timing), life)
+        self.alarms.setdefault(state, alarms)
+        if probe.timers and node in self._roster.names:
+            self.has_timers = True
         sent = tuple(self._input(to, node, message) for to, message in probe.sent)
         facts = tuple(
             self.facts.number((node, slot, value_key(value)), (node, slot, value))
             for slot, value in probe.learned
+            if slot is not REPORT or scope.voting_checks
         )
-        return Effect((state,), sent, facts, len(probe.cuts), probe.has_answer)
+        return Effect((state,), sent, facts, len(probe.cuts), probe.has_answer, None, alarms)
+
+    def _expiries(self, state: int) -> list[list[int]]:
+        node, found = self.lives[state].node, expiries(self.alarms[state], self._tick)
+        return [[self._input(node, "", one) for one in kind] for kind in found]
 
     def _input(self, node: NodeId, sender: NodeId, content: object) -> int:
         key = key_of_data(content)
@@ -188,7 +240,7 @@ class LocalStates:
         return Life(node, disk, (*inputs, number))
 
     def _effect(self, state: int, number: int) -> Effect:
-        return self.last_effect(self._longer(state, number))
+        return self.last_effect(self._longer(state, number), state)
 
     def starts(self, life: Life, crashes: int) -> Starts:
         """Return the effects of the start of a life, with at most so many crashes in it."""
@@ -207,11 +259,13 @@ class LocalStates:
         """
         if number is None:
             probe = self.probe(self.lives[state])
+            probe.close()
             return self.starts(Life(probe.name, tuple(probe.disk)), crashes - 1)
         return self._tear(self._longer(state, number), self.effect(state, number), durable, crashes)
 
     def _tear(self, life: Life, whole: Effect, durable: int, crashes: int) -> Starts:
         probe = self.probe(life)
+        probe.close()
         sent, facts = probe.cuts[durable]
         next_life = Life(probe.name, tuple(probe.disk[: durable - whole.writes]))
         return {

@@ -61,7 +61,7 @@ class Moves:
     """The moves of all stations, in one round of a search.
 
     `needed` holds the wrong guesses of earlier rounds: a state, the crashes that are left, and a
-    message. Without it, nothing is reduced.
+    message. Without it, nothing is reduced. `tier` is the last of the `expiries` to try.
     """
 
     def __init__(
@@ -70,9 +70,11 @@ class Moves:
         local: LocalStates,
         needed: set[tuple[int, int, int]] | None,
         tick: Callable[[], object],
+        tier: int,
     ) -> None:
         self.stations: Numbering[Station] = Numbering()
         self.has_answer = False
+        self._tier, self.skipped_tiers = tier, set[int]()
         self.of, self.receive = cache(self._moves), cache(self._receive)
         self._steps, self._silently = cache(self._single_steps), cache(self._reached_silently)
         self._keeps = cache(self._is_kept)
@@ -114,8 +116,11 @@ class Moves:
                 node, sender, _ = self._local.inputs[message]
                 if (sender, node) in self._duplicating:
                     yield message, (*rest, ~message), Budget(duplicates=1)
-        for timer in self._local.timers[state] if may.timeouts else ():
-            yield timer, inbox, Budget(timeouts=1)
+        for tier, timers in enumerate(self._local.expiries(state) if may.timeouts else ()):
+            if tier <= self._tier:
+                yield from ((timer, inbox, Budget(timeouts=1)) for timer in timers)
+            elif timers:
+                self.skipped_tiers.add(tier)
 
     def _single_steps(self, station: int) -> tuple[list[Move], list[Move]]:
         """Return the steps that others can notice, and the silent ones."""

@@ -2,32 +2,54 @@
 
 from collections.abc import Iterator, Sequence
 
+from paxos_des.cluster.check_selection import current_checks
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.scheduled_run import run_scheduled
-from paxos_des.search.exploring.local_states import Input, key_of_data
+from paxos_des.search.exploring.local_states import Input, LocalStates, key_of_data
 from paxos_des.search.exploring.moves import NodeStep
 from paxos_des.search.exploring.scope import Scope
+from paxos_des.search.exploring.timetable import Timetable
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.failure import note_on_checks
 from paxos_des.sim.event_kinds import EnabledEvent
-from paxos_des.sim.scheduler import Action
+from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 
 EVENTS_PER_STEP = 8
 """At most a handler, a crash, a restart, and their fsyncs."""
+WAIT_MAX_US = 24 * 3600 * 1_000_000
 
 
 def failure_of_steps(
-    scope: Scope, steps: Sequence[NodeStep], inputs: Sequence[Input]
+    scope: Scope, local: LocalStates, steps: Sequence[NodeStep], timetable: Timetable
 ) -> Failure | None:
-    """Return the failure; None if the simulator cannot take these steps."""
+    """Return the failure; None if the simulator cannot take these steps.
+
+    A timer can fire at any time, but timeouts tie or expire unawaited only when they are due.
+    """
     steps_max = EVENTS_PER_STEP * (
         len(steps) + scope.budget.crashes + len(scope.scenario.node_names)
     )
-    script = _Playback(steps, inputs)
-    run = run_scheduled(
-        scope.scenario, script, scope.checks, steps_max=steps_max, seed=scope.seed, is_scripted=True
-    )
-    if run.violation is None:
-        return None
-    return Failure.of(run.scenario, run.schedule(), run.violation.check, {"strategy": "explore"})
+    timed = (timetable.earliest_us, timetable.latest_us) if local.has_env else ()
+    for times_us in (*timed, [0] * (len(steps) + 1)):
+        scenario = scope.scenario
+        if max(times_us) > WAIT_MAX_US:
+            continue
+        if timed and (end_us := max(times_us) + steps_max) > scenario.horizon_us:
+            scenario = scenario.replace(horizon=f"{end_us}us")
+        in_order = sorted(zip(times_us[1:], steps, strict=True), key=lambda pair: pair[0])
+        script = _Playback(in_order, local.inputs)
+        run = run_scheduled(
+            scenario, script, scope.checks + scope.voting_checks, seed=scope.seed,
+            steps_max=scenario.horizon_us if timed else steps_max,  # makes a step last 1 µs
+            extend=script.attach, is_scripted=True,
+        )  # fmt: skip
+        if run.violation is not None:
+            found = {"strategy": "explore"} | note_on_checks(
+                current_checks(scenario, scope.selected)
+            )
+            if failure := Failure.of(run.scenario, run.schedule(), run.violation.check, found):
+                return failure
+    return None
 
 
 def describe_node_step(step: NodeStep, inputs: Sequence[Input]) -> str:
@@ -41,9 +63,13 @@ def _describe_event(step: NodeStep, inputs: Sequence[Input]) -> str:
     if step.input is None:
         return f"{step.node} crashes and restarts"
     node, sender, content = inputs[max(step.input, ~step.input)]
-    text = (
-        f"{node} gets {content} from {sender}" if sender else f"{node}'s timer {content.name} fires"
-    )
+    if sender:
+        text = f"{node} gets {content} from {sender}"
+    elif content[1:]:
+        text = f"{node}'s timers {' and '.join(one.name for one in content)} expire in one step"
+    else:
+        verb = "fires" if content[0].timer else "expires while nothing waits for it"
+        text = f"{node}'s timer {content[0].name} {verb}"
     return f"{text}; {_describe_crash(step.durable)} of this step" if step.cost.crashes else text
 
 
@@ -53,12 +79,16 @@ def _describe_crash(durable: int) -> str:
 
 
 class _Playback:
-    """A scheduler that takes given steps. It ends the run if one is not enabled."""
+    """A scheduler that takes given steps at given times. It ends the run if one is not enabled."""
 
-    def __init__(self, steps: Sequence[NodeStep], inputs: Sequence[Input]) -> None:
+    def __init__(self, steps: Sequence[tuple[int, NodeStep]], inputs: Sequence[Input]) -> None:
         self._events: list[EnabledEvent] = []
         self._copies: set[int] = set()  # the numbers of events that are second copies
         self._choices = self._choose(steps, inputs)
+
+    def attach(self, cluster: Cluster) -> None:
+        assert isinstance(cluster.env, ScheduledEnvironment)
+        self._env = cluster.env
 
     def next_event(
         self,
@@ -70,11 +100,12 @@ class _Playback:
         return (action, places[0]) if places else None
 
     def _choose(
-        self, steps: Sequence[NodeStep], inputs: Sequence[Input]
+        self, steps: Sequence[tuple[int, NodeStep]], inputs: Sequence[Input]
     ) -> Iterator[tuple[Action, list[int]]]:
-        for step in steps:
+        for time_us, step in steps:
             if not step.is_first_start:
                 yield from self._fsyncs()
+            self._env.waited_us = time_us
             if step.input is not None:
                 yield from self._handle(step, inputs[max(step.input, ~step.input)])
             first = (step.durable,) if step.cost.crashes > len(step.torn) else ()
@@ -84,7 +115,12 @@ class _Playback:
         yield from self._fsyncs()
 
     def _handle(self, step: NodeStep, given: Input) -> Iterator[tuple[Action, list[int]]]:
-        wanted = given.sender, key_of_data(given.content)
+        contents = (
+            [given.content] if given.sender else [it.timer for it in given.content if it.timer]
+        )
+        if not contents:
+            return
+        wanted = given.sender, key_of_data(contents[-1])  # the last of a tie takes the others along
 
         def matches() -> list[int]:
             places = self._find("deliver" if given.sender else "timer", given.node)

@@ -2,12 +2,15 @@
 
 import warnings
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
 from itertools import chain
 from typing import Any, NamedTuple
 
+from paxos_des.checks.check import INVARIANTS
+from paxos_des.checks.suite import SAFETY
+from paxos_des.checks.voting import VOTING_CHECKS
 from paxos_des.cluster.cluster import prepare
 from paxos_des.cluster.idle_settings.idle_keys import Asked
 from paxos_des.cluster.scheduled_run import (
@@ -31,6 +34,7 @@ from paxos_des.support.deferred_code import signature_of
 REQUESTS_MAX, REQUESTS = 4, 2
 """A scenario with more requests than the first number gets the second."""
 OPERATION_SEEDS = 20
+AGREEMENT_CHECKS = ("agreement", "stable-history")
 TIMEOUTS_OF_RETRY = 2
 """A client repeats a request that has been open from one timeout to the next."""
 
@@ -102,6 +106,7 @@ class Scope:
     crashing: tuple[NodeId, ...]  # the nodes that may crash
     unseen: tuple[str, ...] = ()  # limits that the other fields do not show
     cut_links: frozenset[Link] = frozenset()  # on which no message arrives
+    selected: tuple[str, ...] = ()  # the names of checks; empty for all
 
     @classmethod
     def of(cls, scenario: Scenario, budget: Budget, requests: int | None, crashing: str) -> "Scope":
@@ -159,10 +164,30 @@ class Scope:
         }
         return {name: tuple(map(one.operation_of, range(one.count))) for name, one in loads.items()}
 
+    def with_checks(self, names: tuple[str, ...]) -> "Scope":
+        known = *self.checks, *self.voting_checks, INVARIANTS, SAFETY
+        for name in names:
+            if name not in known:
+                raise InputError(mismatch("check", f"one of {', '.join(known)}", repr(name)))
+        return replace(self, selected=names)
+
+    def _selects(self, *names: str) -> bool:
+        return not self.selected or any(name in self.selected for name in names)
+
+    def selects_invariant(self, name: str) -> bool:
+        return self._selects(name, INVARIANTS, SAFETY)
+
     @property
     def checks(self) -> tuple[str, ...]:
         invariants = self.scenario.definition.declared.invariant_names
-        return ("agreement", "stable-history", "no-exceptions", *invariants)
+        of_histories = [name for name in AGREEMENT_CHECKS if self._selects(name, SAFETY)]
+        return (*of_histories, "no-exceptions", *filter(self.selects_invariant, invariants))
+
+    @cached_property
+    def voting_checks(self) -> tuple[str, ...]:
+        """Those that judge the promises and votes that a custom protocol reports."""
+        may_report = self.scenario.definition.check_context(self.scenario).groups
+        return tuple(filter(self._selects, VOTING_CHECKS)) if may_report else ()
 
     def __str__(self) -> str:
         scenario, (crashes, timeouts, duplicates) = self.scenario, self.budget

@@ -2,6 +2,7 @@
 
 from copy import deepcopy
 from dataclasses import dataclass
+from threading import Lock
 
 import pytest
 from drawn_values import Abort, Commit
@@ -9,7 +10,7 @@ from pages import ROOT
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.node import run_loop_once
-from paxos_des.node.runtime.node_copies import node_key
+from paxos_des.node.runtime.node_copies import Walk
 from paxos_des.node.runtime.outbox import Outbox
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
@@ -54,6 +55,10 @@ class Bench:
 
     def wake(self, timer):
         run_loop_once(self.runtime.node, timer)
+
+
+def node_key(runtime):
+    return Walk((), runtime).key(runtime.node, type(runtime.node).__name__)
 
 
 def started(create, outbox=None):
@@ -175,7 +180,7 @@ def test_nodes_differ_in_all_that_their_code_could_notice():
 
 def test_state_that_cannot_be_copied_is_named():
     runtime = started(Node)
-    for part in ((one for one in "ab"), lambda: runtime, [].append):
+    for part in (lock := Lock(), lambda: lock, lock.acquire):
         runtime.node.work = Entries([part])
         with pytest.raises(
             TypeError, match=r"^Node\.work\.items: expected state that can be copied"

@@ -5,7 +5,6 @@ from schedulers import RandomScheduler
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.scheduled_run import run_scheduled
-from paxos_des.errors import InputError
 from paxos_des.node import TimerLoop, wake_loop
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.paxos.acceptor import Acceptor
@@ -50,9 +49,8 @@ def test_run_of_a_role_is_called():
             assert simulate(DUEL.replace(protocol=twin), seed=seed).digest == digest
 
 
-def test_explore_refuses_run_of_a_role():
-    with pytest.raises(InputError, match=r"cannot explore Careless\.run"):
-        explore(DUEL.replace(protocol=Careless))
+def test_explore_starts_run_of_a_role():
+    assert explore(DUEL.replace(protocol=Careless, acceptors=1)).failure.check == "agreement"
 
 
 class Waits(Acceptor):

@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+import threading
 import time
 from itertools import product
 from typing import NamedTuple
@@ -363,10 +364,10 @@ SHARED = []
 @pytest.mark.parametrize(
     "use",
     [
-        lambda node: node.now,
-        lambda node: node.random.random(),
+        lambda node: node.now > 1,
+        lambda node: node.random.random() > 0.5,
         lambda _: time.time(),
-        lambda node: (one for one in node.peers),
+        lambda _: threading.Lock(),
         lambda node: SHARED.append(node.name),
     ],
 )

@@ -1,0 +1,229 @@
+"""Runs the rounds of an exhaustive search, and gives the verdict."""
+
+import gc
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, redirect_stdout
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from paxos_des.checks.check import INVARIANTS, Verdict
+from paxos_des.checks.suite import SAFETY
+from paxos_des.cluster.guard.dropped_calls import watching_calls
+from paxos_des.cluster.scheduled_run import scheduled_choices
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.names import NodeId, invariant_name
+from paxos_des.node.runtime.own_methods import decides_without_clients
+from paxos_des.scenario.scenario import pluralize
+from paxos_des.search.exploring.breadth_first import BreadthFirst
+from paxos_des.search.exploring.judge import Judge, ViolatedError
+from paxos_des.search.exploring.local_states import InboxNeededError, LocalStates
+from paxos_des.search.exploring.moves import Moves
+from paxos_des.search.exploring.playback import describe_node_step, failure_of_steps
+from paxos_des.search.exploring.scope import (
+    AGREEMENT_CHECKS,
+    Scope,
+)
+from paxos_des.search.exploring.timetable import Timetable
+from paxos_des.search.failures import Failure
+from paxos_des.sim.trace import Trace
+from paxos_des.support.display import display_str
+
+
+@dataclass(frozen=True)
+class Exploration:
+    """The result of `explore`.
+
+    Attributes
+    ----------
+    verdict
+        "ok" only if the search completed and had something to check.
+    complete
+        Whether all schedules of the scope were covered.
+    states
+        How many states of the cluster were visited.
+    scope
+        The search's bounds. `scope.not_covered` lists what was left out.
+    reason
+        A sentence that explains the verdict.
+    histories
+        Every reachable combination of the nodes' learned values, by slot. Slots in a named log are
+        `(log, index)` pairs.
+    steps
+        The events that lead to the violation.
+    failure
+        The counterexample, if one was found.
+    """
+
+    verdict: Verdict
+    reason: str
+    complete: bool
+    states: int
+    scope: Scope = field(repr=False)
+    histories: tuple[dict[NodeId, dict[Any, Any]], ...] = field(repr=False)
+    steps: tuple[str, ...] = ()
+    failure: Failure | None = field(default=None, repr=False)
+
+    _repr_pretty_ = display_str
+
+    def __str__(self) -> str:
+        return f"{self.verdict}: {self.reason}\n{pluralize(self.states, 'state')} of {self.scope}"
+
+
+class ExhaustiveSearch:
+    """Repeats rounds until one has left nothing out."""
+
+    round: BreadthFirst | None = None
+
+    def __init__(self, scope: Scope, tick: Callable[[], object], *, full: bool) -> None:
+        self._scope, self._tick, self._is_full = scope, tick, full
+        self._unseen: list[str] = []
+
+    @property
+    def states(self) -> int:
+        return len(self.round.visited) if self.round else 0
+
+    def run(self) -> Exploration:
+        scenario = self._scope.scenario
+        with watching_calls("nothing"):
+            simulation = Simulation(scenario, scheduled_choices(scenario), Trace("nothing"))
+        with_inbox = set(scenario.node_names if self._is_full else ())
+        try:
+            with (
+                simulation,
+                _few_collections(),
+                Path(os.devnull).open("w", encoding="utf-8") as nowhere,
+                redirect_stdout(nowhere),
+                simulation.guarded(),
+            ):
+                while True:
+                    try:
+                        self._visit(
+                            LocalStates(self._scope, simulation.cluster, self._tick, with_inbox)
+                        )
+                        break
+                    except InboxNeededError as error:
+                        with_inbox.update(error.args)
+        except SearchLimitError as error:
+            return self._result("unknown", f"the search has reached its limit of {error}")
+        except ViolatedError as error:
+            return self._counterexample(*error.args)
+        for violation in simulation.suite.violations:  # the guard has ended a handler
+            return self._result("unknown", violation.message)
+        return replace(self._result(*self._final_verdict()), complete=True)
+
+    def _visit(self, local: LocalStates) -> None:
+        """Add one tier of `expiries` at a time, to find the most plausible counterexample."""
+        scope, tick = self._scope, self._tick
+        self._local, self._judge = local, Judge(scope, local)
+        needed: set[tuple[int, int, int]] | None = None if self._is_full else set()
+        tier = 0
+        try:
+            while True:
+                self._moves = Moves(scope, local, needed, tick, tier)
+                self.round = BreadthFirst(scope, local, self._judge, self._moves)
+                self.round.run(tick)
+                if not self._moves.correct_guesses():
+                    if not self._moves.skipped_tiers:
+                        break
+                    tier = min(self._moves.skipped_tiers)
+        except ViolatedError as error:
+            assert self.round is not None
+            self._path = self.round.path()
+            is_invariant = error.args[0] in map(invariant_name, local.invariants)
+            self._timetable = Timetable(local, self._path, is_global=is_invariant)
+            raise
+        finally:
+            self._unseen = [*local.unseen(), *self._judge.unseen()]
+            self._judge.close()
+        local.shared.require_unchanged()
+
+    def _result(self, verdict: Verdict, reason: str) -> Exploration:
+        learned = self._judge.learned() if self.round else []
+        histories = tuple(_by_node(self._local, facts) for facts in learned)
+        unseen = tuple(dict.fromkeys((*self._scope.unseen, *self._unseen)))
+        scope = replace(self._scope, unseen=unseen)
+        return Exploration(
+            verdict, reason, complete=False, states=self.states, scope=scope, histories=histories
+        )
+
+    def _counterexample(self, check: str, message: str) -> Exploration:
+        local = self._local
+        failure = failure_of_steps(self._scope, local, self._path, self._timetable)
+        if failure is not None:
+            check, message = failure.check, failure.message
+        if overdue := self._timetable.overdue:
+            message += (
+                f"; in this schedule, a longer timeout beats a shorter or equal one: {overdue}"
+            )
+        if failure is None and (self._timetable.has_timeouts or local.has_unknown_numbers):
+            result = self._result(
+                "unknown", f"{check} may be violated, but this did not replay: {message}"
+            )
+        else:
+            result = self._result("violated", f"{check} is violated: {message}")
+        steps = tuple(describe_node_step(step, local.inputs) for step in self._path)
+        return replace(result, steps=steps, failure=failure)
+
+    def _final_verdict(self) -> tuple[Verdict, str]:
+        scope, local, judge = self._scope, self._local, self._judge
+        for check, obstacle in local.unevaluated.items():
+            return "unknown", f"{check} was not evaluated, because {obstacle}"
+        classes = scope.scenario.definition.classes
+        should_decide = scope.scenario.requests or decides_without_clients(classes)
+        may_stand_still = not should_decide or scope.cut_links
+        has_only_invariants = judge.watched and may_stand_still and self.states > 1
+        has_learned = len(judge.learned()) > 1
+        if not (has_learned or self._moves.has_answer or has_only_invariants):
+            is_asked = scope.scenario.requests or judge.watched
+            advice = "allow more timeouts" + (
+                "" if is_asked else ", or add requests or an invariant"
+            )
+            return "unknown", f"no schedule learns a value or answers a request: {advice}"
+        checked = [one for one in scope.checks if has_learned or one not in AGREEMENT_CHECKS]
+        checked += [one for one in scope.voting_checks if one in judge.voting_checks]
+        checked += map(invariant_name, local.invariants)
+        for name in scope.selected:
+            if name not in (*checked, SAFETY, judge.watched and INVARIANTS):
+                return "unknown", f"{name} had nothing to check"
+        return "ok", f"all schedules pass {', '.join(dict.fromkeys(checked))}"
+
+    def doubt(self) -> str:
+        """Say why the scope may be too small for agreement to mean much, and how to widen it."""
+        scope, judge, requests = self._scope, self._judge, self._scope.scenario.requests
+        if "agreement" not in scope.checks or len(judge.learned()) == 1:
+            return ""
+        advice = "add nodes with --set, or raise --crashes"
+        if self._local.has_timers:
+            advice = f"try --timeouts {scope.budget.timeouts + 1}"
+        if not judge.has_second_learner():
+            return f"no two nodes ever learned the same slot; if they should, {advice}"
+        if requests == 1:
+            advice = "try --set requests=2"
+        return "" if judge.has_rival_values() else f"no two values competed for a slot; {advice}"
+
+
+def _by_node(local: LocalStates, facts: frozenset[int]) -> dict[NodeId, dict[Any, Any]]:
+    def order(fact: tuple[NodeId, Any, Any]) -> tuple[NodeId, int]:
+        return fact[0], fact[1] if type(fact[1]) is int else -1
+
+    found: dict[NodeId, dict[Any, Any]] = {}
+    for node, slot, value in sorted((local.facts[one] for one in facts), key=order):
+        found.setdefault(node, {})[slot] = value
+    return found
+
+
+@contextmanager
+def _few_collections() -> Iterator[None]:
+    """Collect only young garbage, such as nodes. Each full collection would visit all states."""
+    before = gc.get_threshold()
+    gc.set_threshold(20_000, 1_000_000)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*before)
+
+
+class SearchLimitError(Exception):
+    """Ends a search that takes too much time or memory."""
