@@ -108,7 +108,7 @@ def test_each_outcome_of_the_simulator_is_found_and_replays(seed, tmp_path):
     scenario, crashes, met = program(seed, tmp_path), int(seed % 3 == 0), set()
     scope = {"timeouts": 12, "crashes": crashes, "crashing": "node-0"}
     for run in range(10):
-        crash = {"crash": "node-0", "at": f"{run * 400 + 1}us", "for": "100us"}
+        crash = {"crash": "node-0", "at": f"{run * 400 + 1}us", "duration": "100us"}
         timed = scenario.replace(faults=[crash] * crashes, fsync="1us")
         met.add(tuple(simulate(timed, seed=run).leader_histories["node-0"]))
 
