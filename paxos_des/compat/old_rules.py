@@ -7,6 +7,8 @@ from dataclasses import replace
 from functools import cache, partial
 from typing import Any, TypeVar, cast
 
+from paxos_des.checks.suite import Suite
+from paxos_des.checks.voting import Voting
 from paxos_des.cluster.builder import Builder, ClusterParts
 from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.compat.node_patches import create_patched
@@ -102,6 +104,17 @@ class _PatientClient(StickyClient):
     def _contact_after_retry(self, asking: PendingRequest, responder: NodeId) -> NodeId | None:
         may_move = self._contact is None or asking.was_redirected
         return responder if may_move and responder == asking.leader else self._contact
+
+
+class _StrictVoting(Voting):
+    def _needs_phase_1(self, slot: object, value_key: bytes) -> bool:  # noqa: ARG002 - as in the base class
+        return True
+
+
+class StrictSuite(Suite):
+    """`rules = 1`: even a vote for the chosen value needs a quorum of promises."""
+
+    voting_type = _StrictVoting
 
 
 def _with_old_bug(protocol: ProtocolDefinition, scenario: Scenario) -> ProtocolDefinition:

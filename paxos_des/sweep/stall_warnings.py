@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
+from paxos_des.cluster.untested import category_of
 from paxos_des.sweep.advice import likewise, where
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.sweep_hooks import Row
@@ -22,6 +23,7 @@ class StallWarnings:
                 sentence = f"{where(point)}in seed {row['seed']} for example, {reason}"
                 self._by_key.setdefault(key, {}).setdefault(where(point), sentence)
 
-    def sentences(self) -> Iterator[str]:
-        for first, *others in map(dict.values, self._by_key.values()):
-            yield first + likewise(len(others))
+    def warnings(self) -> Iterator[Warning]:
+        for key, by_point in self._by_key.items():
+            first, *others = by_point.values()
+            yield category_of(key)(first + likewise(len(others)))

@@ -5,13 +5,15 @@ import warnings
 from random import Random
 
 import pytest
+from hypothesis import given, settings
 from shell import in_process
 from sizes import sized
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import LostWriteWarning, Node, Scenario, simulate
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.strict import strict_result
+from paxos_des.testing import assert_safe, runs
 
 
 class Server(Node):
@@ -64,20 +66,20 @@ def scenario(protocol=Server, **keys):
 
 @pytest.mark.parametrize("result", ["none", "ok", "slot"])
 def test_a_write_is_lost_if_the_log_moves_past_it(result):
-    with pytest.warns(UntestedWarning, match="client-0 #1 put x 1 was acknowledged"):
+    with pytest.warns(LostWriteWarning, match="client-0 #1 put x 1 was acknowledged"):
         assert simulate(scenario(params={"usual": result, "skipped": result})).lost_write
 
 
 def test_a_write_is_lost_even_if_the_workload_never_ends():
     endless = scenario(requests=1_000, delay="100ms", request_timeout="1s", horizon="1s")
 
-    with pytest.warns(UntestedWarning, match="client-0 #1"):
+    with pytest.warns(LostWriteWarning, match="client-0 #1"):
         simulate(endless)
 
 
 def test_the_last_write_is_lost_only_if_the_run_continues():
     assert simulate(scenario(params={"skips": 2})).lost_write is None
-    with pytest.warns(UntestedWarning, match="client-0 #2"):
+    with pytest.warns(LostWriteWarning, match="client-0 #2"):
         simulate(scenario(params={"skips": 2}, grace_period="2s"))
 
 
@@ -88,6 +90,7 @@ def test_a_refusal_is_not_a_lost_write(usual, refusal):
     assert simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write is None
 
 
+@pytest.mark.filterwarnings("ignore:lost writes were not checked")
 @pytest.mark.parametrize("protocol", [Reader, SkipsRepeats, Postpones, WithoutLog])
 def test_a_request_may_bypass_the_log_or_wait_for_it(protocol):
     assert simulate(scenario(protocol, grace_period="2s")).lost_write is None
@@ -105,10 +108,53 @@ def test_a_write_that_is_learned_late_is_not_lost_whenever_the_run_ends():
 
 def test_a_lost_write_fails_only_a_strict_search_even_after_resuming(tmp_path):
     for _ in range(2):
-        with pytest.warns(UntestedWarning, match="with seed 0, client-0 #1"):
+        with pytest.warns(LostWriteWarning, match="with seed 0, client-0 #1"):
             report = fuzz(scenario(), 2, folder=tmp_path)
 
         assert (report.verdict, strict_result(report).verdict) == ("ok", "violated")
 
     _, *arguments = shlex.split(report.about_lost_writes.partition("to reproduce it: ")[2])
     assert report.lost_writes[0] in in_process(*arguments)[2]
+
+
+def test_a_hypothesis_test_warns_of_a_lost_write():
+    @settings(max_examples=1, database=None)
+    @given(runs(scenario()))
+    def check(run):
+        assert_safe(run)
+
+    with pytest.warns(LostWriteWarning):
+        check()
+
+
+@pytest.mark.extras
+def test_a_sweep_warns_of_a_lost_write():
+    from paxos_des.sweep import sweep  # noqa: PLC0415 - it needs pandas
+
+    with warnings.catch_warnings(record=True, action="ignore") as caught:
+        warnings.simplefilter("always", LostWriteWarning)
+        sweep({"requests": [3]}, scenario(), replications=1, jobs=1)
+
+    assert [one.category for one in caught] == [LostWriteWarning]
+
+
+class Saves(Server):
+    @staticmethod
+    def operations(_random, _client, number):
+        return "save", "x", number
+
+
+@pytest.mark.parametrize(("skips", "categories"), [(1, [UntestedWarning]), (-1, [])])
+def test_an_unknown_operation_that_misses_the_log_is_reported_as_unchecked(skips, categories):
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        assert simulate(scenario(Saves, params={"skips": skips})).lost_write is None
+
+    assert [one.category for one in caught] == categories
+    assert all("not checked for 'save'" in str(one.message) for one in caught)
+
+
+@pytest.mark.parametrize("kind", [Server, Saves])
+def test_a_search_says_that_custom_operations_may_be_unchecked(kind):
+    options = "--protocol", scenario(kind).protocol, "--set", "nodes=1", "--seeds", "0:1"
+
+    assert ("lost writes, unless" in in_process("fuzz", *options)[1]) == (kind is Saves)

@@ -13,6 +13,7 @@ from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
 from paxos_des.checks.voting import VOTING_CHECKS
 from paxos_des.node.runtime.vote_reports import VoteRecorder
 from paxos_des.search import fuzz
+from paxos_des.testing import assert_safe
 
 SCRIPT = []
 
@@ -73,7 +74,13 @@ def breaches(history, size, quorum):
         if value != step.value and ballot < step.ballot and has_quorum(ballot, value, free):
             found.add("proposals")
     has_lower = any(it.ballot < step.ballot for _, it in reports)
-    if has_lower and any(all(bound(by) < step.ballot for by in q) for q in quorums):
+    before = votes - {(node, step.ballot, step.value)}
+    is_chosen = any(has_quorum(ballot, value) for _, ballot, value in before if value == step.value)
+    if (
+        has_lower
+        and not is_chosen
+        and any(all(bound(by) < step.ballot for by in q) for q in quorums)
+    ):
         found.add("proposals")
     return found
 
@@ -117,6 +124,8 @@ HISTORIES = {
     "still choosable": ("proposals", [(2, ONE), (0, X), (0, TWO), (1, Y)]),
     "no longer choosable": (None, [(0, X), (2, TWO), (1, Y)]),
     "no phase 1": ("proposals", [(0, ONE), (1, Y)]),
+    "no phase 1, same value": ("proposals", [(0, ONE), (0, X), (2, VoteCast(0, 2, "x"))]),
+    "no phase 1, chosen value": (None, [(0, ONE), (0, X), (1, X), (2, VoteCast(0, 2, "x"))]),
     "lowest ballot of its slot": (None, [(0, PromiseMade(1, 1)), (1, Y)]),
     "one vote twice": ("learned-chosen", [(0, X), (0, X), (0, (0, "x"))]),
     "learned first": ("learned-chosen", [(0, (0, "x")), (0, X)]),
@@ -220,3 +229,53 @@ def test_a_vote_counts_exactly_if_it_survives_a_crash(when, fsync):
 
         events = [entry["event"] for entry in run.trace]
         assert (events.count("crash"), events.count("emit")) == (1, 1), seed
+
+
+def test_a_saved_run_keeps_the_rule_that_every_vote_needs_phase_1():
+    assert broken(play(*HISTORIES["no phase 1, chosen value"][1], rules=1)) == {"proposals"}
+
+
+HINTS = {
+    "PromiseMade(ballot, slot)": [(0, TWO), (0, X)],
+    "without a slot": [(0, ONE), (0, PromiseMade(2, 5)), (1, Y)],
+    "every promise": [(0, ONE), (1, Y)],
+    "every vote": [(0, X), (0, (0, "x"))],
+    "same slot and value": [(0, X), (1, X), (0, (0, ["x"]))],
+    None: [(0, PromiseMade(2, 0)), (0, X)],
+}
+
+
+@pytest.mark.parametrize("hint", HINTS, ids=range(len(HINTS)))
+def test_a_violation_states_only_the_assumption_that_it_relies_on(hint):
+    text = str(play(*HINTS[hint]).first_violation)
+
+    assert {one for one in HINTS if one and one in text} == {hint} - {None}
+    assert "--check safety" in text
+
+
+def test_pytest_shows_the_assumption():
+    with pytest.raises(AssertionError, match=r"for all slots.*PromiseMade\(ballot, slot\)"):
+        assert_safe(play((0, TWO), (0, X), schedule=()))
+
+
+@pytest.mark.parametrize(
+    ("freed", "renews", "cause"),
+    [(None, False, "crashed"), (1, False, "crashed"), (0, False, "deleted"), (None, True, None)],
+)
+def test_a_crash_is_named_only_if_it_can_explain_a_forgotten_promise(freed, renews, cause):
+    class Forgets(Node):
+        def on_start(self):
+            for slot in (0, 1):
+                self.storage.map("promises")[slot] = 2
+                self.emit(PromiseMade(2, slot))
+
+        def on_restart(self):
+            self.storage.map("promises").pop(freed, None)
+            if renews:
+                self.emit(PromiseMade(2, 0))
+            self.emit(X)
+
+    crash = {"at": "20ms", "crash": "node-0", "duration": "1ms"}
+    message = play(protocol=Forgets, nodes=1, faults=[crash]).first_violation.message
+
+    assert {word for word in ("crashed", "deleted") if word in message} == {cause} - {None}

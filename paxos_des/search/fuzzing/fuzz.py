@@ -50,7 +50,12 @@ from paxos_des.cluster.check_selection import (
 )
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import IdleSettings
-from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact, warn_of_unused_classes
+from paxos_des.cluster.untested import (
+    LostWriteWarning,
+    UntestedWarning,
+    warn_of_no_contact,
+    warn_of_unused_classes,
+)
 from paxos_des.errors import InputError, NotSimulatedError, describe_input, mismatch
 from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.protocol_files import stop_import
@@ -229,7 +234,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     for sentence in report.warnings:
         warnings.warn(sentence, UntestedWarning, stacklevel=2)
     if report.about_lost_writes and not report.bugs:
-        warnings.warn(report.about_lost_writes, UntestedWarning, stacklevel=2)
+        warnings.warn(report.about_lost_writes, LostWriteWarning, stacklevel=2)
     return report
 
 
