@@ -13,7 +13,6 @@ If an invariant or an `eventually` function fails after the step, its lines are 
 import ast
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property
 from typing import Any, Literal, TypeVar
 
 from msgspec import Struct
@@ -22,7 +21,13 @@ from simpy import Event
 from paxos_des.errors import printable
 from paxos_des.node.runtime import messages
 from paxos_des.report.differences import Update, describe_path, describe_update, overlap
-from paxos_des.report.explanation.step_words import StepWords, name_for, timer_words
+from paxos_des.report.explanation.step_words import (
+    THE_MESSAGE,
+    WHOLE,
+    StepWords,
+    name_for,
+    timer_words,
+)
 from paxos_des.report.snapshots import ABSENT, ELSEWHERE, FieldName, ObjectCopy, ValuePath
 from paxos_des.report.steps.handler_calls import (
     RESTART,
@@ -44,10 +49,7 @@ Note = tuple[str | int, ...]
 """A text in parts. An integer is the number of a step."""
 _Round = TypeVar("_Round")
 
-WHOLE = 1_000_000
 _VALUE_SIZE = 400
-_REPEATED_SIZE, _THE_MESSAGE = 30, "the message"
-"""A longer message is spelled only in the first line of its step."""
 _ROUNDS_AT_ENDS, _ROUNDS_MAX = 2, 6
 """Of a loop with more rounds, the first and last ones are shown, and each that goes a new way."""
 _ITEMS_MAX, _LONG_NOTE = 30, 100
@@ -288,7 +290,7 @@ class Listing:
             is_told = read.expression.node is target and (line.variables or line.updates)
             if read.expression.is_shown and not is_told:
                 reads.setdefault(self._text_of(read), read)
-        reads.pop(f"message = {_THE_MESSAGE}", None)  # it would say nothing
+        reads.pop(f"message = {THE_MESSAGE}", None)  # it would say nothing
         for text, read in reads.items():
             yield self._read(read, text, is_check=is_check)
         for update in (*line.variables, *line.updates):
@@ -334,15 +336,7 @@ class Listing:
         return describe_update(update, self._value, sets="becomes")
 
     def _value(self, value: Any) -> str:
-        text = self._words.value(value, self._size)
-        return _THE_MESSAGE if text == self._long_message else text
-
-    @cached_property
-    def _long_message(self) -> str | None:
-        if not self._call.is_from_peer:
-            return None
-        text = self._words.value(self._call.message, self._size)
-        return text if len(text) > _REPEATED_SIZE else None
+        return self._words.value_in(self._call, self._size, value)
 
     # Outputs.
 

@@ -13,13 +13,20 @@ from paxos_des.report.layout import wrap_line
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.story import Story
+from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import STEP
+from paxos_des.sim.link_words import join_names
 
 COLUMNS = 110
 _FAULTS_MAX, _OVERRIDES_MAX = 12, 12
 """Of more faults, those shortly before a step are shown. Of more other overrides, none is."""
 _REPEATS_MIN = 3
+_TIMED = {
+    "timer": "timer", "delay": "message", "duplicate-delay": "message", "fsync": "disk write",
+    "cost": "handler",
+}  # fmt: skip
+"""The kinds of override that only adjust timing, each with what it applies to."""
 
 
 @dataclass(frozen=True)
@@ -36,6 +43,7 @@ class Moment:
     line: str | None = None  # that raises the exception
     is_proof: bool = False
     override: int | None = None  # its index in the schedule
+    timed: str | None = None  # see `_TIMED`
 
     @property
     def is_override(self) -> bool:
@@ -57,6 +65,19 @@ def aligned_lines(moments: Sequence[Moment]) -> Iterator[str]:
     time_width = max((len(format_duration(moment.time_us)) for moment in moments), default=0)
     for moment in moments:
         yield from moment.lines(label_width, time_width)
+
+
+def with_timing_collapsed(moments: Sequence[Moment]) -> Sequence[Moment]:
+    """Merge the overrides that only adjust timing, since the steps show when things happen."""
+    timing = [moment for moment in moments if moment.timed]
+    if len(timing) <= 1 or not any(moment.call for moment in moments):
+        return moments
+    counts = Counter(str(moment.timed) for moment in timing)
+    what = join_names([pluralize(count, noun) for noun, count in counts.items()])
+    merged = replace(timing[0], texts=(f"override: adjust the timing of {what} (`show --all`)",))
+    result = [moment for moment in moments if not moment.timed]
+    result.insert(moments.index(timing[0]), merged)
+    return result
 
 
 def without_repeated_effects(moments: Sequence[Moment]) -> list[Moment]:
@@ -138,7 +159,9 @@ def _of_step(story: Story, step: Step) -> Moment:
     if step.override in story.delayed:  # it follows the sending step
         sent, _ = story.delayed[step.override]
         at_us, row = story.entries[sent]["time_us"], min(story.row_of(sent) + 1, step.row)
-    return Moment(at_us, row, (f"{step.kind}: {text}",), override=step.override)
+    kind = "" if step.override is None else story.run.overrides[step.override].key.kind
+    texts = (f"{step.kind}: {text}",)
+    return Moment(at_us, row, texts, override=step.override, timed=_TIMED.get(kind))
 
 
 def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:

@@ -3,10 +3,10 @@
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, describe_input, mismatch, printable
 from paxos_des.names import did_you_mean
-from paxos_des.report.explanation.listing import WHOLE, Detail, Listing, lines_of
+from paxos_des.report.explanation.listing import Detail, Listing, lines_of
 from paxos_des.report.explanation.moments import Moment, aligned_lines
 from paxos_des.report.explanation.step_text import StepWriter
-from paxos_des.report.explanation.step_words import StepWords
+from paxos_des.report.explanation.step_words import WHOLE, StepWords
 from paxos_des.report.explanation.watching import WATCHED_STEPS, story_for_steps
 from paxos_des.report.story.story import Story
 

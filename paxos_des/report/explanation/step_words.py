@@ -26,6 +26,9 @@ from paxos_des.report.value_text import (
 from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
 
 _CAUSES = {START: "starts", RESTART: "restarts", OTHER: "resumes"}
+WHOLE = 1_000_000
+_REPEATED_SIZE, THE_MESSAGE = 30, "the message"
+"""A longer message is spelled only in the first line of its step."""
 
 
 class StepWords:
@@ -57,6 +60,15 @@ class StepWords:
                 value,
             )
         return self._texts[key][0]
+
+    def value_in(self, call: HandlerCall, size: int, value: Any) -> str:
+        """Describe a value in a step, without repeating the message that the step handles."""
+        text = self.value(value, size)
+        may_repeat = call.is_from_peer and len(text) > _REPEATED_SIZE
+        if may_repeat and text == self.value(call.message, size):
+            is_same = self.value(value, WHOLE) == self.value(call.message, WHOLE)
+            return THE_MESSAGE if is_same else text
+        return text
 
     def is_mentioned(self, name: str, value: Any) -> bool:
         """Return whether the violation mentions the value of a record's field."""

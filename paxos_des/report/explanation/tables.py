@@ -8,8 +8,8 @@ from paxos_des.node.runtime.commands import Slot
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.node.values.equality import value_key
 from paxos_des.report.charts.operations_chart import chart_of_violation
-from paxos_des.report.explanation.listing import WHOLE
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
+from paxos_des.report.explanation.step_words import WHOLE
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.selection import proves
 from paxos_des.report.story.changes import first_lines

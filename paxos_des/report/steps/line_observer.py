@@ -26,7 +26,7 @@ which is still well below `handler_cpu_limit`."""
 class LineObserver:
     """Tells a tracer what the nodes have, and what the node of a step has done in each line.
 
-    Only with `end_line`, which adds the outputs to a line, is the step recorded in detail.
+    `end_line` adds the outputs to a line. If the step `is_detailed`, lines get values too.
     """
 
     def __init__(
@@ -34,9 +34,11 @@ class LineObserver:
         call: HandlerCall,
         node: Node,
         states: NodeStates,
-        end_line: Callable[[RanLine | None, RanLine | None], None] | None,
+        end_line: Callable[[RanLine | None, RanLine | None], None],
+        *,
+        is_detailed: bool,
     ) -> None:
-        self.call, self.is_detailed = call, end_line is not None
+        self.call, self.is_detailed = call, is_detailed
         self._states, self._node, self._end_line = states, node, end_line
         self._copier: Copier | None = None
         self._attributes: Attributes = {}
@@ -84,9 +86,9 @@ class LineObserver:
         return value if type(value) in SCALARS else self._copier.copy(value)
 
     def note_effects(self, line: RanLine | None) -> bool:
-        if self._end_line is None:
-            return True
         self._end_line(line, self.waiting)
+        if not self.is_detailed:
+            return True
         if line is not None and not self._is_unchanged():
             before, self._attributes = self._attributes, self._copy_attributes()
             line.updates += updates_between(before, self._attributes)

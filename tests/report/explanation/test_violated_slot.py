@@ -2,9 +2,11 @@
 
 import re
 from dataclasses import dataclass
+from itertools import permutations
 from typing import NamedTuple
 
 import pytest
+import simpy
 from failures import assert_explained
 from report.scripted_votes import scripted_run
 from shell import in_process
@@ -172,3 +174,61 @@ def test_steps_of_the_violated_slot_come_first_whatever_its_field_is_called(monk
     told = assert_explained(simulate(Scenario(protocol=Pipeline, **keys)))
 
     assert ["n=1" in " ".join(one.texts) for one in told.moments] == [True] * 6
+
+
+@pytest.mark.parametrize(("early", "both", "late"), list(permutations(ALL)))
+def test_the_summary_shows_the_vote_and_the_promise_of_the_same_acceptor(early, both, late):
+    script = [
+        ((early, both), VoteCast(0, 1, "x")),
+        ((early,), PromiseMade(3, 7)),
+        ((early, both), PromiseMade(2)),
+        ((late, both), PromiseMade(3)),
+        ((late,), VoteCast(0, 3, "y")),
+    ]
+    told = assert_explained(scripted_run(script))
+    steps = {one.label: one for one in told.moments}
+    vote, promise = (steps[label] for label in re.findall(r"#\d+", told.diagnosis[0]))
+
+    assert vote.call.node == promise.call.node == f"node-{both}"
+    assert "votes for x" in " ".join(vote.texts)
+    assert "promises ballot 3" in " ".join(promise.texts)
+
+
+@pytest.mark.parametrize("checks", [None, ["agreement"]])
+def test_a_disagreement_names_the_value_without_a_quorum(checks):
+    script = [((2,), VoteCast(0, 1, "y")), ((0, 1), VoteCast(0, 2, "x"))]
+    told = assert_explained(scripted_run([*script, ((0,), (0, "x")), ((1,), (0, "y"))], checks))
+    (sentence,) = [one for one in told.head if "without a quorum" in one]
+    (marked,) = [one.call for one in told.moments if "✗ violates learned-chosen" in one.texts]
+
+    assert re.match("node-1 learned '?y.* only node-2 had voted", sentence)
+    assert marked.node == "node-1"
+
+
+def test_two_chosen_values_both_have_a_quorum():
+    script = [((0, 1), VoteCast(0, 1, "x")), ((2,), VoteCast(0, 2, "y", quorum=1))]
+    run = scripted_run([*script, ((0,), (0, "x")), ((1,), (0, "y"))], ["agreement"])
+
+    assert "without a quorum" not in str(assert_explained(run))
+
+
+class Busy(Node):
+    def run(self):
+        self.jobs = simpy.Store(self.env)
+        for value in "xy":
+            yield self.sleep(0.01, 0.02)
+            self.jobs.put(len(self.jobs.items))
+            self.unread = self.storage["time"] = self.now
+            self.send(self.name, Ok(5))
+            self.learned(0, value)
+
+
+def test_only_the_summary_omits_bookkeeping_and_single_timings():
+    scenario = Scenario(protocol=Busy, nodes=1, requests=0, stop_when="horizon")
+    run = simulate(scenario, schedule=simulate(scenario, seed=1).schedule)
+    told, steps = assert_explained(run), run.explain(node="node-0")
+
+    for detail in ("jobs.items", "unread", "(process "):
+        assert (detail in str(told), detail in steps) == (False, True), detail
+    assert "storage['time']" in str(told)
+    assert str(told).count("override: ") == 1 < len(told.to_json()["faults"])
