@@ -1,5 +1,6 @@
 """`runs`: simulated runs that Hypothesis draws, and shrinks if a test fails."""
 
+import json
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
@@ -34,6 +35,7 @@ from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.shell_commands import file_command
 from paxos_des.search.shrinking.pass_order import READABLE
 from paxos_des.sim.choices import Choice
+from paxos_des.support.files import write_text
 from paxos_des.support.first_release import compat, old_attributes
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,
@@ -44,6 +46,7 @@ from paxos_des.testing.assertions import (
     describe_unsaved,
     failure_of_run,
     refuse_gap,
+    save_failure,
     unwatched,
 )
 from paxos_des.testing.drawn_scenarios import independent, scenarios
@@ -71,6 +74,8 @@ _SEED = st.binary(min_size=7, max_size=7).map(lambda drawn: int.from_bytes(drawn
 _SIMPLEST_SEEDS = 256
 _PRINTED_OVERRIDES_MAX = 50
 """If shrinking leaves more, the example is shown with its seed."""
+_INLINE_OVERRIDES_MAX = 20
+"""The printed example loads a longer schedule from a file."""
 
 _VIOLATIONS = frozenset(("violations", "first_violation", REPORTED))
 _VERDICTS = _VIOLATIONS | {"verdict", "ok"}
@@ -368,6 +373,22 @@ class DrawnRun(Run):
     def __repr__(self) -> str:
         with unwatched(self):  # pytest asks for it whenever an assertion fails
             return super().__repr__()
+
+    def _repr_pretty_(self, printer: Any, _is_cycle: object) -> None:  # noqa: ANN401 - private to Hypothesis
+        schedule = None
+        with unwatched(self), untimed():
+            if len(self.overrides) > _INLINE_OVERRIDES_MAX and not is_trial():
+                with suppress(OSError, InputError):
+                    schedule = self._save_schedule()
+            printer.text(self._code(schedule))
+
+    def _save_schedule(self) -> str:
+        """Save the overrides, in the failure file if possible, and return code that loads them."""
+        if self._failure is not None and self._failure.schedule == self.overrides:
+            return f"Failure.load({str(save_failure(self._failure))!r}, trust=True).schedule"
+        file = failure_folder() / f"run-{self.digest!s:.10}.schedule"
+        write_text(file, json.dumps([override.to_dict() for override in self.overrides]))
+        return f"json.loads(Path({str(file)!r}).read_text())"
 
     def __str__(self) -> str:
         with unwatched(self):  # to print a run is not to test it

@@ -92,7 +92,7 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
 
     assert code == 1
     (again,) = re.findall(r"^inspect +(paxos-des show .*) --step N$", printed, re.MULTILINE)
-    assert printed.count("\nfound ") == 1
+    assert printed.count("\nunshrunk ") == 1
     program, *arguments = shlex.split(again)  # as a shell would
     assert program == "paxos-des"
     assert in_process(*arguments)[::2] == (0, "")
@@ -107,7 +107,7 @@ def test_it_says_each_violation_once_and_ends_with_the_next_step(
     search = (*BROKEN[:4], "--check", "agreement", "--seeds", "3:7", "--max-failures", "1")
 
     _, printed, told = in_process(*search)
-    _, saved, _ = in_process(*shlex.split(printed.splitlines()[-1])[1:], "--token")
+    _, saved, _ = in_process(*shlex.split(printed.splitlines()[-1])[2:], "--token")
 
     (file,) = Path("found").glob("*.json")
     failure = Failure.load(file)
@@ -115,7 +115,9 @@ def test_it_says_each_violation_once_and_ends_with_the_next_step(
     assert "px1-" not in printed
     assert re.findall("paxos-des show .*", saved) == [f"paxos-des show {file} --step N"]
     assert f"\nreplay     paxos-des replay {file}\n" in saved
-    assert f"\nreport     {file.with_suffix('.html')}\n" in saved
+    assert saved.count(file.stem) == 2
+    assert "\nreport " in saved
+    assert file.with_suffix(".html").exists()
     assert failure_of(*re.findall(r"px1-\S+", saved)).digest == failure.digest
 
 
@@ -134,7 +136,7 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
     code, printed, complaint = in_process(*arguments)
 
     assert code == 130
-    assert printed.count("\nfound ") == 1
+    assert printed.count("\nunshrunk ") == 1
     (command,) = re.findall(r"^inspect +paxos-des (.*)$", printed, re.MULTILINE)
     assert in_process(*shlex.split(command))[1].startswith("agreement is violated")
     found, smaller, end = complaint.splitlines()
@@ -241,7 +243,7 @@ def test_only_the_first_saved_counterexample_is_printed_in_full(options, bugs, t
 
     printed = in_process(*search, *options, "--no-shrink", "--out", str(tmp_path))[1]
 
-    saved = re.findall(r"(?m)^saved +(.*)", printed)
+    saved = re.findall(r"(?m)^(?:saved|replay +paxos-des replay) +(\S+)", printed)
     assert len(saved) == len(list(tmp_path.glob("*.html"))) == bugs
     assert printed.count("--step N") == 1
     assert all(Failure.load(file).message in printed for file in saved)

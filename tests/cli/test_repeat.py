@@ -94,7 +94,7 @@ def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
     _, printed, told = in_process("fuzz", *DUEL, "--seeds", "3:200", *ONE, "--out", "found")
 
     assert in_process("run", *DUEL, "--seed", "5")[0] == 0
-    assert "first with seed 5: agreement" in printed
+    assert "seed 5: agreement is violated" in told
     assert "\nunshrunk   paxos-des run " in printed
     assert (told + printed).count("--seed 5") == 1
     assert_repeats(command_after("unshrunk", printed), first_found())

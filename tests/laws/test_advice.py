@@ -282,7 +282,7 @@ def test_a_search_with_pct_gets_no_advice_that_needs_a_deadline(keys):
 
 # Commands that we print.
 
-SHOWS_A_FAILURE = "replay|unshrunk|To (save|shrink|repeat|replay|share|see (how|what|all))"
+SHOWS_A_FAILURE = "replay|unshrunk|save|To (save|shrink|repeat|replay|share|see (how|what|all))"
 WAITS = """
 from collections import namedtuple
 from paxos_des import Node

@@ -68,7 +68,7 @@ def assert_counts_of_search(text, found):
     assert ", ".join(f"{found[one]} {one}" for one in VERDICTS) in text
     assert number_in(text, "schedules N") == found["schedules"]
     assert min(found[one] for one in VERDICTS) >= 0
-    assert number_in(text, "found N time") == shown
+    assert number_in(text, "found N time") == (shown if found["violated"] > 1 else 0)
     assert (
         shown + sum(found["not_shrunk"].values()) + len(found["not_replayed"]) == found["violated"]
     )
