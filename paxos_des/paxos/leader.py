@@ -53,7 +53,6 @@ from paxos_des.paxos.records import Timer, set_random_timer
 from paxos_des.paxos.replica import Executor, Replica
 from paxos_des.paxos.stable_proposer import StableProposer
 from paxos_des.paxos.types import NULL_BALLOT, Command, Slot, Value
-from paxos_des.paxos.unused_parts import unused_parts
 from paxos_des.sim.events import LearnEvent, PrimaryEvent
 from paxos_des.support.first_release import has_variants
 
@@ -137,7 +136,7 @@ class Leader(Node):
         self.proposer = (per_slot if settings.phase1 == "per-slot" else stable)(self)
         self.catch_up = PeerCatchUp(self)
         self.__init_optional_parts(lease)
-        self._unused_parts = unused_parts(
+        self._unused_parts = _unused_parts(
             per_slot, stable, lease, phase1=settings.phase1, has_lease=self.lease is not None
         )
 
@@ -603,3 +602,20 @@ class Leader(Node):
         if self.catch_up.asked is None:
             self.catch_up.begin(None)
         self.proposer.fill(old)
+
+
+def _unused_parts(
+    per_slot: object, stable: object, lease: object, *, phase1: str, has_lease: bool
+) -> list[tuple[object, str]]:
+    """Return each of a variant's components that is not used, with the setting that it needs.
+
+    A variant that replaces both proposers tests one of them in every run, so neither is listed.
+    """
+    unused: list[tuple[object, str]] = []
+    if per_slot is not BasicProposer and stable is StableProposer and phase1 == "stable":
+        unused.append((per_slot, 'phase1 = "per-slot"'))
+    if stable is not StableProposer and per_slot is BasicProposer and phase1 != "stable":
+        unused.append((stable, 'phase1 = "stable"'))
+    if lease is not Lease and not has_lease:
+        unused.append((lease, 'reads = "lease"'))
+    return unused

@@ -173,7 +173,7 @@ def test_whatever_is_saved_or_printed_records_only_the_number():
 def test_a_failure_with_the_number_is_read_without_a_run(rules, monkeypatch):
     failure = Failure.of(OLD.replace(rules=rules), (), "agreement")
     document, token = failure.to_dict(), token_of(failure)
-    monkeypatch.delattr("paxos_des.cluster.run.Simulation")
+    monkeypatch.delattr("paxos_des.cluster.run_record.Simulation")
 
     for loaded in (Failure.from_dict(document, "new"), failure_of(token)):
         assert (loaded.scenario, loaded.message) == (failure.scenario, failure.message)

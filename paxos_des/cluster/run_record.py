@@ -1,0 +1,108 @@
+"""Runs one simulation to its end, and returns everything that a `Run` is made from."""
+
+from collections.abc import Callable
+from typing import NamedTuple
+from zlib import crc32
+
+import msgspec
+
+from paxos_des.checks.chosen import ChosenValues
+from paxos_des.checks.suite import Suite
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.result import (
+    StatsCollector,
+    summary_of,
+)
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.cluster.slow_start import Start
+from paxos_des.errors import (
+    NotSimulatedError,
+    describe_gap,
+)
+from paxos_des.program_hooks import ProgramWords, program_hooks
+from paxos_des.scenario.protocol.history import LeaderHistory
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.events import CONTINUES, STOPS, ErrorEvent
+from paxos_des.sim.trace import Recording, Trace
+from paxos_des.support.own_errors import own_error
+
+
+class RunRecord(NamedTuple):
+    """The objects of a finished simulation."""
+
+    cluster: Cluster
+    suite: Suite
+    choices: ChoiceSource
+    collector: StatsCollector
+    histories: dict[str, LeaderHistory]
+    faults: int  # see `_FaultChecksum`
+    no_contact: str | None
+    readable: ProgramWords | None
+    own_error: str | None  # a bug of the simulator that ended the run
+    states: dict[str, str]  # of the machines, at the end
+    # Only a first run has the rest.
+    stalls: dict[str, str]  # see `Summary.watch_stalls`
+    node_warnings: dict[str, str]
+    start: Start | None
+
+
+class _FaultChecksum:
+    """Sums up when nodes stopped and continued, to compare runs that have no digest."""
+
+    checksum = 0
+
+    def observe(self, trace: Trace) -> None:
+        for kind in (*STOPS, *CONTINUES):
+            trace.observers[kind].append(self._add)
+
+    def _add(self, event: object) -> None:
+        self.checksum = crc32(msgspec.json.encode(event), self.checksum)
+
+
+def record_run(
+    scenario: Scenario,
+    choices: ChoiceSource,
+    record: Recording,
+    checks: tuple[str, ...],
+    *,
+    stop_at: tuple[str, ...] | None,
+    extend: Callable[[Cluster], object] | None,
+    observe: Callable[[Cluster, ChosenValues], object] | None,
+    is_first: bool,
+) -> RunRecord:
+    """Simulate a scenario. Unless the run `is_first`, its nodes print nothing."""
+    trace, faults, own = Trace(record), _FaultChecksum(), None
+    simulation = Simulation(
+        scenario, choices, trace, checks, stop_at=stop_at, is_quiet=not is_first
+    )
+    cluster, suite = simulation.cluster, simulation.suite
+    collector = StatsCollector(cluster.trace, suite.votes, cluster)
+    stall_reasons = summary_of(scenario).watch_stalls(cluster) if is_first else None
+    readable = program_hooks().wording(cluster) if record == "trace" else None
+    if extend is not None:
+        faults.observe(trace)
+        with cluster.env.extending():
+            extend(cluster)
+    if observe is not None:
+        observe(cluster, suite.votes)
+    with simulation:
+        try:
+            simulation.run()
+        except Exception as error:
+            if (own := own_error(error)) is None:
+                # Without a gap, it is that of another run, which `extend` has started.
+                if suite.gap is None or not isinstance(error, NotSimulatedError):
+                    raise
+            elif suite.gap is None:
+                trace.add(ErrorEvent, cluster.env.now, "", *describe_gap(own))
+            simulation.finish()
+        histories, stalls = cluster.histories(), {}
+        if stall_reasons is not None and not suite.violations:
+            stalls = stall_reasons(collector.stats(cluster).unanswered)
+        hints = (simulation.warnings, simulation.protocol_start) if is_first else ({}, None)
+        states: dict[str, str] = {name: one.state for name, one in cluster.machines.items()}
+    return RunRecord(
+        cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,
+        readable, None if own is None else str(own), states, stalls, *hints,
+    )  # fmt: skip
