@@ -1,6 +1,5 @@
 """`runs`: simulated runs that Hypothesis draws, and shrinks if a test fails."""
 
-import json
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
@@ -17,7 +16,6 @@ from paxos_des.cluster.check_selection import current_checks, names_of_checks
 from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.result import Stats
 from paxos_des.cluster.run import Run
 from paxos_des.errors import (
@@ -35,8 +33,8 @@ from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.shell_commands import file_command
 from paxos_des.search.shrinking.pass_order import READABLE
 from paxos_des.sim.choices import Choice
-from paxos_des.support.files import write_text
-from paxos_des.support.first_release import compat, old_attributes
+from paxos_des.support.first_release import compat
+from paxos_des.support.garbage import few_collections
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,
     REPORTED,
@@ -46,9 +44,8 @@ from paxos_des.testing.assertions import (
     describe_unsaved,
     failure_of_run,
     refuse_gap,
-    save_failure,
-    unwatched,
 )
+from paxos_des.testing.drawn_run import DrawnRun, unwatched
 from paxos_des.testing.drawn_scenarios import independent, scenarios
 from paxos_des.testing.engine import (
     FailingExample,
@@ -74,8 +71,6 @@ _SEED = st.binary(min_size=7, max_size=7).map(lambda drawn: int.from_bytes(drawn
 _SIMPLEST_SEEDS = 256
 _PRINTED_OVERRIDES_MAX = 50
 """If shrinking leaves more, the example is shown with its seed."""
-_INLINE_OVERRIDES_MAX = 20
-"""The printed example loads a longer schedule from a file."""
 
 _VIOLATIONS = frozenset(("violations", "first_violation", REPORTED))
 _VERDICTS = _VIOLATIONS | {"verdict", "ok"}
@@ -135,7 +130,7 @@ def _watched_run(
     count_choices = choice_counter()
     choices_before, began_s = count_choices(), process_time()
     try:
-        with untimed():
+        with untimed(), few_collections():
             _, scenario, seed = draw(parts)
             scenario = as_scenario(scenario)
             draws = _Draws(scenario, seed, current_checks(scenario, checks))
@@ -163,7 +158,7 @@ def _watched_run(
     return run
 
 
-def _start_budget(run: "DrawnRun", error: BaseException, tally: Tally, began_s: float) -> None:
+def _start_budget(run: DrawnRun, error: BaseException, tally: Tally, began_s: float) -> None:
     """Limit the further work on a failing run, unless it fails because of a safety violation."""
     violation = _violation_behind(run, error)
     with unwatched(run):
@@ -174,7 +169,7 @@ def _start_budget(run: "DrawnRun", error: BaseException, tally: Tally, began_s: 
             tally.is_settled |= not run._budget.allows(SHRINKING_BY_TEST, events)
 
 
-def _on_failure(run: "DrawnRun", draws: _Draws, tally: Tally, error: BaseException) -> None:
+def _on_failure(run: DrawnRun, draws: _Draws, tally: Tally, error: BaseException) -> None:
     """Stop the search for simpler scenarios if the shrinker of `fuzz` is likely to find one."""
     if isinstance(error, AttributeError) and isinstance(error.obj, Run | Stats):
         tally.is_settled = True  # a typo fails with any run
@@ -186,9 +181,10 @@ def _on_failure(run: "DrawnRun", draws: _Draws, tally: Tally, error: BaseExcepti
     tally.failed_at_s = tally.failed_at_s or process_time()
 
 
+@few_collections()
 @quiet_nodes()
 def _shrink(
-    run: "DrawnRun", draws: _Draws, tally: Tally, example: FailingExample, error: BaseException
+    run: DrawnRun, draws: _Draws, tally: Tally, example: FailingExample, error: BaseException
 ) -> None:
     """Choose the run that is shown for some draws. The test has failed with it in the same way."""
 
@@ -211,7 +207,7 @@ def _shrink(
     tally.shown[example.key, draws] = small or run
 
 
-def _violation_behind(run: "DrawnRun", error: BaseException) -> Violation | None:
+def _violation_behind(run: DrawnRun, error: BaseException) -> Violation | None:
     """Return the violation that an error reports, else one in histories that the test has read,
     else the first.
     """
@@ -222,8 +218,8 @@ def _violation_behind(run: "DrawnRun", error: BaseException) -> Violation | None
 
 
 def _shrunk_by_check(
-    run: "DrawnRun", check: str, fails: Callable[["DrawnRun"], bool], tally: Tally
-) -> "DrawnRun | None":
+    run: DrawnRun, check: str, fails: Callable[[DrawnRun], bool], tally: Tally
+) -> DrawnRun | None:
     """Return the smallest run that violates a check, if this violation fails the test."""
     failure = failure_of_run(run, check, tally)
     if failure is None:
@@ -247,8 +243,8 @@ def _shrunk_by_check(
 
 
 def _shrunk_by_test(
-    run: "DrawnRun", error: BaseException, fails: Callable[["DrawnRun"], bool]
-) -> "DrawnRun | None":
+    run: DrawnRun, error: BaseException, fails: Callable[[DrawnRun], bool]
+) -> DrawnRun | None:
     """Return a run with only the overrides that the test needs, unless a seed is easier to read."""
 
     def failing_run(scenario: Scenario, schedule: tuple[Choice, ...]) -> DrawnRun | None:
@@ -265,7 +261,7 @@ def _shrunk_by_test(
     return small
 
 
-def _explain(run: "DrawnRun", error: BaseException) -> None:
+def _explain(run: DrawnRun, error: BaseException) -> None:
     """Save the run of a test's own error: as a failure with its details, or else as a trace."""
     for one in run._violations:
         if one.check == "no-exceptions" and run._failure is None:
@@ -291,7 +287,7 @@ def _explain(run: "DrawnRun", error: BaseException) -> None:
         error.add_note(f"trace      {file_command('show', file, run.scenario.protocol)}")
 
 
-def _on_pass(run: "DrawnRun", tally: Tally) -> None:
+def _on_pass(run: DrawnRun, tally: Tally) -> None:
     """Count a run as tested, and report the violations that the test has not looked at."""
     __tracebackhide__ = True
     with unwatched(run):
@@ -299,7 +295,8 @@ def _on_pass(run: "DrawnRun", tally: Tally) -> None:
     tally.idle.watches.append(run._watch)
     tally.compares_histories |= bool(run._used & _HISTORIES)
     if "leader_histories" in run._used and "logs" not in run._used:
-        tally.misses_logs |= bool(vars(run).get("logs"))
+        with unwatched(run):
+            tally.misses_logs |= bool(run.logs)
     if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked":
         tally.has_other_results |= run.verdicts.get("something-chosen") != "unknown"
     if run._used & _VIOLATIONS:
@@ -312,7 +309,7 @@ def _on_pass(run: "DrawnRun", tally: Tally) -> None:
             tally.add_ignored(violation)
 
 
-def _run_of(draws: _Draws, tally: Tally) -> "DrawnRun":
+def _run_of(draws: _Draws, tally: Tally) -> DrawnRun:
     """Return the run of some draws, or the one that `_shrink` has put in its place."""
     if tally.failed_at_s is not None and process_time() > tally.failed_at_s + SHRINK_SECONDS:
         tally.is_settled = True
@@ -334,70 +331,8 @@ def _example(draws: _Draws, _given_keys: frozenset[str]) -> Example:
 
 def _simulate(
     scenario: Scenario, seed: int | None, schedule: tuple[Choice, ...], checks: tuple[str, ...]
-) -> "DrawnRun":
+) -> DrawnRun:
     run = DrawnRun(scenario, seed, schedule, "digest", checks, None, None, HISTORY_CHECKS)
     if not run._violations:
         run.stop_at = None  # it is the same run, with shorter code
     return run
-
-
-@old_attributes("run")
-class DrawnRun(Run):
-    """A run that records which attributes a test uses. Its simulation and checks do not count for
-    the time limits of Hypothesis.
-    """
-
-    def __init__(self, *given: Any) -> None:  # noqa: ANN401 - as in `Run`
-        self._used: set[str] = set()
-        self._failure: Failure | None = None  # if the run is the result of shrinking
-        self._shrinking_error: str | None = None
-        self._budget, began_s = WorkBudget(), process_time()
-        with untimed():
-            self._watch = SettingsWatch(given[0])
-            with self._watch.watching():
-                super().__init__(*given)
-        self._cpu_s = process_time() - began_s
-
-    def __getattribute__(self, name: str) -> Any:  # noqa: ANN401 - of the attribute's type
-        if not name.startswith("_"):
-            self._used.add(name)
-        if name == "violations":  # it reads the trace, but the test does not
-            with unwatched(self):
-                return super().__getattribute__(name)
-        return super().__getattribute__(name)
-
-    def _simulate(self, *given: Any, **options: Any) -> Any:  # noqa: ANN401 - as in `Run`
-        with untimed():
-            return super()._simulate(*given, **options)
-
-    def __repr__(self) -> str:
-        with unwatched(self):  # pytest asks for it whenever an assertion fails
-            return super().__repr__()
-
-    def _repr_pretty_(self, printer: Any, _is_cycle: object) -> None:  # noqa: ANN401 - private to Hypothesis
-        schedule = None
-        with unwatched(self), untimed():
-            if len(self.overrides) > _INLINE_OVERRIDES_MAX and not is_trial():
-                with suppress(OSError, InputError):
-                    schedule = self._save_schedule()
-            printer.text(self._code(schedule))
-
-    def _save_schedule(self) -> str:
-        """Save the overrides, in the failure file if possible, and return code that loads them."""
-        if self._failure is not None and self._failure.schedule == self.overrides:
-            return f"Failure.load({str(save_failure(self._failure))!r}, trust=True).schedule"
-        file = failure_folder() / f"run-{self.digest!s:.10}.schedule"
-        write_text(file, json.dumps([override.to_dict() for override in self.overrides]))
-        return f"json.loads(Path({str(file)!r}).read_text())"
-
-    def __str__(self) -> str:
-        with unwatched(self):  # to print a run is not to test it
-            return super().__str__()
-
-    def explain(self, step: int | None = None, *, node: str | None = None) -> str:
-        with unwatched(self), untimed():
-            return super().explain(step, node=node)
-
-    def save(self, path: str | Path) -> None:
-        with unwatched(self), untimed():
-            super().save(path)

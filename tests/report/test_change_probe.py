@@ -41,6 +41,7 @@ CHANGES = [
     (Plain, lambda it: setattr(it, "x", 1)),
     (Plain, lambda it: setattr(it, "__dict__", {"x": 1})),
     (Slotted, lambda it: setattr(it, "x", 1)),
+    (Slotted, lambda it: delattr(it, "x")),
     (SimpleNamespace, lambda it: setattr(it, "x", 1)),
     (lambda: simpy.Store(simpy.Environment()), lambda it: it.put(1)),
     (lambda: simpy.Resource(simpy.Environment()), lambda it: it.request()),
@@ -59,6 +60,6 @@ def test_every_change_that_a_snapshot_shows_is_noticed(make, change):
 
 
 def test_ordinary_state_needs_no_new_snapshot():
-    probe, _ = probe_and_snapshot([Plain(), {1: {2}}, simpy.Store(simpy.Environment())])
+    probe, _ = probe_and_snapshot([Plain(), Slotted(), {1: {2}}, simpy.Store(simpy.Environment())])
 
     assert probe.is_unchanged()

@@ -1,9 +1,8 @@
 """Runs the rounds of an exhaustive search, and gives the verdict."""
 
-import gc
 import os
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, redirect_stdout
+from collections.abc import Callable
+from contextlib import redirect_stdout
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -29,6 +28,7 @@ from paxos_des.search.exploring.timetable import Timetable
 from paxos_des.search.failures import Failure
 from paxos_des.sim.trace import Trace
 from paxos_des.support.display import display_str
+from paxos_des.support.garbage import few_collections
 
 
 @dataclass(frozen=True)
@@ -92,7 +92,7 @@ class ExhaustiveSearch:
         try:
             with (
                 simulation,
-                _few_collections(),
+                few_collections(20_000, 1_000_000),  # a full collection would visit all states
                 Path(os.devnull).open("w", encoding="utf-8") as nowhere,
                 redirect_stdout(nowhere),
                 simulation.guarded(),
@@ -212,17 +212,6 @@ def _by_node(local: LocalStates, facts: frozenset[int]) -> dict[NodeId, dict[Any
     for node, slot, value in sorted((local.facts[one] for one in facts), key=order):
         found.setdefault(node, {})[slot] = value
     return found
-
-
-@contextmanager
-def _few_collections() -> Iterator[None]:
-    """Collect only young garbage, such as nodes. Each full collection would visit all states."""
-    before = gc.get_threshold()
-    gc.set_threshold(20_000, 1_000_000)
-    try:
-        yield
-    finally:
-        gc.set_threshold(*before)
 
 
 class SearchLimitError(Exception):
