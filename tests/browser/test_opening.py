@@ -12,7 +12,7 @@ import pytest
 from browser.runs import of_preset
 from pages import ROOT
 from playwright.sync_api import Page
-from sizes import sized
+from sizes import one_per_check, sized
 
 from paxos_des import Scenario
 from paxos_des.paxos.mutants import MUTANTS
@@ -26,7 +26,10 @@ WORK_MAX = opened_steps._WORK_MAX // sized(ci=20, full=1)
 MKDOCS = f"""
 from mkdocs.__main__ import cli
 from paxos_des.report.page import opened_steps
+from paxos_des.report.page import page
 opened_steps._WORK_MAX = {WORK_MAX}
+skipped, page_of = {[*MUTANTS.keys() - one_per_check(MUTANTS)]}, page.page_of
+page.page_of = lambda run, title: "" if title.split(":")[0] in skipped else page_of(run, title)
 cli()
 """
 
@@ -76,7 +79,7 @@ def test_the_site_is_built_and_needs_no_other_host(site: Path) -> None:
     assert not re.findall(r"(?:@import|url\()\s*[\"']?(?:https?:)?//[^)]+", styles)
 
 
-@pytest.mark.parametrize("name", MUTANTS)
+@pytest.mark.parametrize("name", one_per_check(MUTANTS))
 def test_the_page_of_a_mutant_opens_at_the_violation(
     name: str, site: Path, open_page: Callable[..., Page]
 ) -> None:

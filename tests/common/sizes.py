@@ -13,3 +13,8 @@ def sized(*, ci, full):
 def seeds(full):
     """Run a test with this many values of `seed`; in CI, with at most 10."""
     return pytest.mark.parametrize("seed", range(sized(ci=min(10, full), full=full)))
+
+
+def one_per_check(mutants):
+    """Return the names of built-in bugs; in CI, only the last one of each check."""
+    return sized(ci=[*{one.check: name for name, one in mutants.items()}.values()], full=[*mutants])

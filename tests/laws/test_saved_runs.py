@@ -12,7 +12,7 @@ import pytest
 from advice import Command
 from hypothesis import Phase, given, settings
 from shell import assert_refuses, in_process
-from sizes import sized
+from sizes import one_per_check, sized
 
 from paxos_des import InputError, Scenario, simulate
 from paxos_des.paxos import MUTANTS
@@ -69,7 +69,7 @@ def test_of_two_violations_the_one_that_ends_the_run_is_saved():
     assert_is_saved(run)
 
 
-@pytest.mark.parametrize("name", MUTANTS)
+@pytest.mark.parametrize("name", one_per_check(MUTANTS))
 def test_a_run_of_each_built_in_bug_is_saved(name):
     assert_is_saved(replay(name))
     seeded = (simulate(MUTANTS[name].scenario, seed=seed) for seed in range(sized(ci=2, full=5)))

@@ -8,7 +8,7 @@ import pytest
 import stalls
 from fixes import MISTAKES, STALLS, assert_needs_its_bug, find, fixed, mistake, mutant, stall
 from hypothesis import given, settings
-from sizes import sized
+from sizes import one_per_check, sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos.mutants import MUTANTS
@@ -41,7 +41,7 @@ RESTARTS = OWN.replace(
 
 
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize("name", MUTANTS)
+@pytest.mark.parametrize("name", one_per_check(MUTANTS))
 def test_a_stored_failure_is_explained_and_passes_with_its_twin(name):
     failure = Failure.load(saved_schedule(name))
     run = failure.replay("trace")
@@ -79,7 +79,7 @@ def steps_that_get_delayed_messages(run):
 
 
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize("name", MUTANTS)
+@pytest.mark.parametrize("name", one_per_check(MUTANTS))
 def test_a_mutant_is_found_and_passes_after_its_fix(name):
     bug, first_seed = mutant(name), sized(ci=FIRST_SEEDS.get(name, 0), full=0)
 
