@@ -9,7 +9,9 @@ from math import log
 from random import Random
 from typing import Any, NoReturn, Protocol
 
-RANDOM = "it uses random numbers, other than as a delay"
+from paxos_des.errors import call_for_user
+
+RANDOM = "it uses random numbers, other than a delay that scales uniform, expovariate or randint"
 _RANDOM_STEP = 2.0**-53
 """`random()` returns multiples of this. We disregard the one case in 2**53 in which it is 0."""
 
@@ -18,6 +20,8 @@ class NumberSource(Protocol):
     """What an `UnknownNumber` needs from the search."""
 
     def unsupported(self, why: str) -> NoReturn: ...
+
+    def number(self, low: float, high: float, why: str) -> Any: ...
 
     def sample(self, low: float, high: float) -> float: ...
 
@@ -74,11 +78,20 @@ class UnknownNumber:
     def __format__(self, spec: str = "") -> str:
         if self._why is RANDOM and type(self.high) is int:  # its text may well be compared
             self.refuse()
-        return format(self.__class__(self._source.sample(self.low, self.high)), spec)
+        sample = self.__class__(self._source.sample(self.low, self.high))
+        return str(call_for_user(format, sample, spec))
 
-    __repr__ = __format__
+    def __float__(self) -> NoReturn:
+        self._source.unsupported(f"{self._why}, and needs the number; to print it, use an f-string")
+
+    def __getattr__(self, name: str) -> NoReturn:
+        if hasattr(self.high, name) or name.startswith("__array"):  # NumPy asks for the latter
+            self.refuse()
+        raise AttributeError(name)
+
+    __repr__, __int__ = __format__, __float__
     # Without these, Python would raise a TypeError, which the node could catch.
-    __hash__ = __getattr__ = __reduce_ex__ = __float__ = __index__ = __trunc__ = refuse
+    __hash__ = __reduce_ex__ = __index__ = __trunc__ = refuse
     __neg__ = __pos__ = __abs__ = __invert__ = __pow__ = __rpow__ = __rtruediv__ = refuse
     __floordiv__ = __rfloordiv__ = __mod__ = __rmod__ = __divmod__ = __rdivmod__ = refuse
     __and__ = __rand__ = __or__ = __ror__ = __xor__ = __rxor__ = refuse
@@ -96,16 +109,17 @@ class UnknownRandom(Random):
         self._source = source
 
     def call(self, kind: type, name: str, arguments: Any, options: dict[str, Any]) -> Any:
-        return getattr(self, name)(*arguments, **options) if kind is Random else self._refuse()
+        method = getattr(self, name) if kind is Random else self._refuse
+        return call_for_user(method, *arguments, **options)
 
     def random(self) -> Any:
-        return UnknownNumber(_RANDOM_STEP, 1 - _RANDOM_STEP, self._source, RANDOM)
+        return self._source.number(_RANDOM_STEP, 1 - _RANDOM_STEP, RANDOM)
 
     def expovariate(self, lambd: float = 1) -> Any:
-        return UnknownNumber(_RANDOM_STEP, -log(_RANDOM_STEP), self._source, RANDOM) / lambd
+        return self._source.number(_RANDOM_STEP, -log(_RANDOM_STEP), RANDOM) / lambd
 
     def _randbelow(self, end: int) -> Any:
-        return UnknownNumber(0, end - 1, self._source, RANDOM) if end > 1 else 0
+        return self._source.number(0, end - 1, RANDOM) if end > 1 else 0
 
     def seed(self, *_: Any, **__: Any) -> None:
         """Do nothing: the search covers every seed."""
@@ -113,4 +127,5 @@ class UnknownRandom(Random):
     def _refuse(self, *_: Any, **__: Any) -> NoReturn:
         self._source.unsupported(RANDOM)
 
-    getrandbits = getstate = setstate = __getattr__ = _refuse
+    getrandbits = getstate = setstate = gauss = _refuse
+    entropy = property(_refuse)

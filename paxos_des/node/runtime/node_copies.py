@@ -100,8 +100,6 @@ class Walk:
 
     def _executable(self, value: Any, where: str) -> Hashable:  # noqa: ANN401 - see `_is_executable`
         kind: Any = type(value)
-        if kind is UnknownNumber:
-            return kind, state_key((value.low, value.high))
         if isinstance(value, (type, ModuleType)) or value is PENDING or id(value) in self._shared:
             return kind, value if kind.__hash__ else id(value)
         if self._is_data and kind is not MethodType:
@@ -152,6 +150,8 @@ def _is_executable(kind: type) -> bool:
 def _split(value: Any) -> tuple[Hashable, Iterable[Any]]:  # noqa: ANN401, PLR0911 - see `_is_executable`
     """Return what identifies an object that is not plain data, and the parts to visit."""
     kind = type(value)
+    if kind is UnknownNumber:
+        return None, (value.low, value.high)
     if kind is MethodType:
         return None, (value.__func__, value.__self__)
     if kind is FunctionType:
@@ -179,6 +179,8 @@ def _split(value: Any) -> tuple[Hashable, Iterable[Any]]:  # noqa: ANN401, PLR09
 def _parts(value: Any, where: str) -> list[tuple[str, Any]]:  # noqa: ANN401 - any attribute
     """Return what an object consists of, each with the way to it; but not the members of a set."""
     content, attributes = content_of(value, where)
+    if isinstance(value, BaseException):
+        content += value.__cause__, value.__context__
     named = ((f".{name}", attributes[name]) for name in sorted(attributes))
     return [*(("", part) for part in content), *named]
 

@@ -86,8 +86,8 @@ def built_in_scalar(value: Any) -> Any:
         item = value.item()
         return str(item) if type(item) is type(value) else item  # a long double has no such form
     for base in (str, int, float, bytes):
-        if isinstance(value, base):
-            return base.__getnewargs__(value)[0]  # type: ignore[arg-type]
+        if issubclass(type(value), base):
+            return base.__getnewargs__(value)[0]
     return None
 
 

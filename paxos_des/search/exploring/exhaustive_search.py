@@ -10,9 +10,10 @@ from typing import Any
 from paxos_des.checks.check import INVARIANTS, Verdict
 from paxos_des.checks.suite import SAFETY
 from paxos_des.cluster.guard.dropped_calls import watching_calls
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.scheduled_run import scheduled_choices
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.names import NodeId, invariant_name
+from paxos_des.names import NodeId, group_of, invariant_name
 from paxos_des.node.runtime.own_methods import decides_without_clients
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.exploring.breadth_first import BreadthFirst
@@ -20,6 +21,7 @@ from paxos_des.search.exploring.judge import Judge, ViolatedError
 from paxos_des.search.exploring.local_states import InboxNeededError, LocalStates
 from paxos_des.search.exploring.moves import Moves
 from paxos_des.search.exploring.playback import describe_node_step, failure_of_steps
+from paxos_des.search.exploring.probe import REPORT
 from paxos_des.search.exploring.scope import (
     AGREEMENT_CHECKS,
     Scope,
@@ -131,8 +133,8 @@ class ExhaustiveSearch:
         except ViolatedError as error:
             assert self.round is not None
             self._path = self.round.path()
-            is_invariant = error.args[0] in map(invariant_name, local.invariants)
-            self._timetable = Timetable(local, self._path, is_global=is_invariant)
+            is_global = error.args[0] not in (*AGREEMENT_CHECKS, "no-exceptions")
+            self._timetable = Timetable(local, self._path, is_global=is_global)
             raise
         finally:
             self._unseen = [*local.unseen(), *self._judge.unseen()]
@@ -148,6 +150,7 @@ class ExhaustiveSearch:
             verdict, reason, complete=False, states=self.states, scope=scope, histories=histories
         )
 
+    @quiet_nodes()
     def _counterexample(self, check: str, message: str) -> Exploration:
         local = self._local
         failure = failure_of_steps(self._scope, local, self._path, self._timetable)
@@ -180,6 +183,8 @@ class ExhaustiveSearch:
             advice = "allow more timeouts" + (
                 "" if is_asked else ", or add requests or an invariant"
             )
+            if scope.scenario.requests and judge.watched:
+                advice += ", or use --set requests=0 if the protocol has no clients"
             return "unknown", f"no schedule learns a value or answers a request: {advice}"
         checked = [one for one in scope.checks if has_learned or one not in AGREEMENT_CHECKS]
         checked += [one for one in scope.voting_checks if one in judge.voting_checks]
@@ -195,7 +200,10 @@ class ExhaustiveSearch:
         if "agreement" not in scope.checks or len(judge.learned()) == 1:
             return ""
         advice = "add nodes with --set, or raise --crashes"
-        if self._local.has_timers:
+        groups = {group_of(node) for node, slot, _ in self._local.facts if slot is not REPORT}
+        has_rivals = sum(group_of(node) in groups for node in self._local.running) > 1
+        out_of_timeouts = (one.state for one in self._moves.stations if not one.may.timeouts)
+        if has_rivals and not self._local.with_timers.isdisjoint(out_of_timeouts):
             advice = f"try --timeouts {scope.budget.timeouts + 1}"
         if not judge.has_second_learner():
             return f"no two nodes ever learned the same slot; if they should, {advice}"

@@ -133,6 +133,7 @@ class Judge:
         self._local.shared.require_unchanged()
         for probe in probes:
             probe.require_supported("an invariant")
+            self._local.has_unknown_numbers |= probe.has_unknown_numbers
             if probe.samples and probes[0].error is None:
                 message = "cannot explore an invariant that formats the time or a random number"
                 raise InputError(message)

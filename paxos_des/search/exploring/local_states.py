@@ -7,7 +7,7 @@ than a deep copy.
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import closing
 from functools import cache
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, NoReturn, TypeVar
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.instance_checks import hidden_checks, too_late
@@ -94,9 +94,9 @@ class LocalStates:
     ) -> None:
         failed = scope.scenario.failed_names
         self.running = [one for one in scope.scenario.node_names if one not in failed]
-        self._with_inbox = with_inbox
-        self.has_timers = self.has_env = False  # in any state of any server
-        self.has_unknown_numbers = False  # at a node that has raised an exception
+        self.servers, self._with_inbox = scope.scenario.roles.servers, with_inbox
+        self.has_env = self.has_unknown_numbers = False  # in any state
+        self.with_timers: set[int] = set()  # states of servers
         self.lives: Numbering[Life] = Numbering()
         self.inputs: Numbering[Input] = Numbering()
         self.facts: Numbering[tuple[NodeId, Any, Any]] = Numbering()  # who has learned what, where
@@ -147,11 +147,13 @@ class LocalStates:
         if self._roster.has_early_output and self._scope.budget.crashes:
             yield "crashes that lose writes of an earlier handler, which waits=False can reveal"
 
-    def probe(self, life: Life, sampled_at: float = 0) -> Probe:
+    def probe(self, life: Life, sampled_at: float = 0, *, is_concrete: bool = False) -> Probe:
         """Return a new node in a state, which the caller has to close."""
         self._tick()
         disk = list(life.disk or ())
-        probe = Probe(life.node, lambda: self._create(life.node), self._roster, disk)
+        probe = Probe(
+            life.node, lambda: self._create(life.node), self._roster, disk, is_concrete=is_concrete
+        )
         runtime, probe.sampled_at = probe.runtime, sampled_at
         if life.disk is not None:
             runtime.restore(life.disk)
@@ -180,17 +182,23 @@ class LocalStates:
         """Return the effect of the last input of a life, or of its start."""
         with closing(self.probe(life)) as probe:
             effect = self._effect_on(probe, life, before)
-            is_sampled = probe.samples and effect.error is None
-        for sampled_at in _OTHER_SAMPLES if is_sampled else ():
-            self.shared.unseen["code that depends on the digits of a printed time or delay"] = None
-            with closing(self.probe(life, sampled_at)) as probe:
-                if self._effect_on(probe, life, before) != effect:
-                    message = (
-                        f"cannot explore {life.node}: it uses the time or a random number in a "
-                        f"string ({probe.sampled_in}); use fuzz"
-                    )
-                    raise InputError(message)
+            if probe.has_unknown_numbers:
+                self._require_same_with_samples(probe, life, before, effect)
         return effect
+
+    def _require_same_with_samples(
+        self, probe: Probe, life: Life, before: int, effect: Effect
+    ) -> None:
+        """Catch what an unknown number cannot notice: uses of its text, and checks of its type."""
+        self.has_unknown_numbers = True
+        for sampled_at in _OTHER_SAMPLES if probe.samples and effect.error is None else ():
+            self.shared.unseen["code that depends on the digits of a printed time or delay"] = None
+            with closing(self.probe(life, sampled_at)) as other:
+                if self._effect_on(other, life, before) != effect:
+                    _refuse_number(other, "in a string")
+        with closing(self.probe(life, is_concrete=True)) as other:
+            if key_of_data(other.output()) != key_of_data(probe.output()):
+                _refuse_number(other, "other than as a delay")
 
     def _effect_on(self, probe: Probe, life: Life, before: int) -> Effect:
         node, scope, inbox = life.node, self._scope, probe.runtime.inbox
@@ -201,7 +209,6 @@ class LocalStates:
                 message = f"cannot explore {node}: it changes a frozen {type(content).__name__}"
                 raise InputError(message)
         if probe.error is not None:
-            self.has_unknown_numbers |= probe.has_unknown_numbers
             return Effect((), error=probe.error)
         if inbox and not inbox.is_empty and node not in self._with_inbox:
             return Effect((before,))
@@ -215,8 +222,8 @@ class LocalStates:
         alarms, timing = probe.alarms() if scope.budget.timeouts else ((), None)
         state = self.lives.number((node, key, stored, timing), life)
         self.alarms.setdefault(state, alarms)
-        if probe.timers and node in self._roster.names:
-            self.has_timers = True
+        if probe.timers and node in self.servers:
+            self.with_timers.add(state)
         sent = tuple(self._input(to, node, message) for to, message in probe.sent)
         facts = tuple(
             self.facts.number((node, slot, value_key(value)), (node, slot, value))
@@ -282,6 +289,12 @@ class LocalStates:
         effect = self.effect(state, number)
         may_tear = effect.writes > 1 and self._scope.budget.crashes
         return effect.states == (state,) and not (effect.sent or effect.facts or may_tear)
+
+
+def _refuse_number(probe: Probe, how: str) -> NoReturn:
+    why = f"it uses the time or a random number {how} ({probe.sampled_in})"
+    message = f"cannot explore {probe.name}: {why}; use fuzz"
+    raise InputError(message)
 
 
 def _key_of_disk(disk: list[Write]) -> Hashable:

@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 from paxos_des.cluster.forbidden_calls import DIFFERS, forbidden_function
 from paxos_des.cluster.guard.frames import HANDLER_CALLERS
 from paxos_des.cluster.guard.guard import raise_if_signalled
-from paxos_des.errors import InputError, describe_call, describe_exception
+from paxos_des.errors import InputError, describe_call, describe_exception, raise_if_from_outside
 from paxos_des.names import NodeId, is_of_package
 from paxos_des.node import Sleep, Write, run_loop_once
 from paxos_des.node.runtime.events import CompleteEvent, ErrorEvent, LearnEvent
@@ -59,9 +59,15 @@ class Probe:
     sampled_in = ""  # the line of the last one
 
     def __init__(
-        self, name: NodeId, create: NodeFactory, roster: Roster, disk: list[Write]
+        self,
+        name: NodeId,
+        create: NodeFactory,
+        roster: Roster,
+        disk: list[Write],
+        *,
+        is_concrete: bool,
     ) -> None:
-        self.name, self.disk = name, disk
+        self.name, self.disk, self._is_concrete = name, disk, is_concrete
         self.outbox: Outbox | None = Outbox()
         self.transmit: Callable[[NodeId, tuple[NodeId, ...], Any], None] = self._transmit
         self.timers: dict[Timer, tuple[int, int, int]] = {}  # see `Alarm`
@@ -113,7 +119,9 @@ class Probe:
     def note_error(self, error: BaseException) -> None:
         if isinstance(error, InputError):
             raise error
-        raise_unless_users(error)
+        raise_if_from_outside(error)
+        if self._is_concrete or not self.has_unknown_numbers:  # else a concrete probe will tell
+            raise_unless_users(error)
         _, text, calls = describe_exception(error)
         if function := forbidden_function(error):
             _refuse(self.name, f"{function} {DIFFERS} ({''.join(calls[-1:])})")
@@ -131,6 +139,19 @@ class Probe:
             raise GeneratorExit
         self._refusal = _UnsupportedError(f"{why} ({_users_line()})")
         raise self._refusal
+
+    def number(self, low: float, high: float, why: str) -> Any:
+        """Return an unknown number, or the middle of its range if the probe `is_concrete`."""
+        self.has_unknown_numbers = True
+        if not self._is_concrete:
+            return UnknownNumber(low, high, self, why)
+        self.sampled_in = _users_line()
+        return type(high)((low + high) / 2)
+
+    def output(self) -> list[Any]:
+        """Return what the last event has visibly done."""
+        alarms = set(self.timers), self.env and len(self.env.created_in)
+        return [self.sent, self.learned, self.disk, self.error and self.error[0], alarms]
 
     def sample(self, low: float, high: float) -> float:
         self.samples += 1
@@ -230,13 +251,11 @@ class Probe:
         return 0
 
     def now_us(self) -> Any:
-        self.has_unknown_numbers = True
-        return UnknownNumber(0, FOREVER_US, self, "it reads the time")
+        return self.number(0, FOREVER_US, "it reads the time")
 
     wall_us = now_us
 
     def random_seed(self) -> Any:
-        self.has_unknown_numbers = True
         return self.random
 
     def chance(self, *_: Any) -> bool:

@@ -245,5 +245,5 @@ class Scope:
         if any(kind.on_nothing is not None for kind in kinds):
             yield "the adversarial pump, which calls on_nothing"
         if scenario.has_user_code:
-            yield "code that depends on the order of a set, or on `id`"
+            yield "code that depends on the order of a set or of attributes, or on `id`"
             yield "state outside your code, as in files and installed packages"

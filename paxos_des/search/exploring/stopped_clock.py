@@ -139,7 +139,9 @@ class StoppedEnvironment(NodeEnvironment):
         self, event: simpy.Event, priority: EventPriority, delays: tuple[Any, Any], unit_us: int
     ) -> None:
         if delays[0] == 0:  # that would not end the node's step
-            self._probe.unsupported("it has a variable delay that may be exactly 0")
+            self._probe.unsupported(
+                "it has a variable delay that may be exactly 0, so add a minimum"
+            )
         self._delay(event, priority, round(delays[0] * unit_us), round(delays[1] * unit_us), 0)
 
     def _delay(

@@ -52,7 +52,7 @@ class Timetable:
         fired: Expiry = ()
         if number is not None and (sends := self._sent[number]):
             self._gaps.append((sends[0] if step.cost.duplicates else sends.pop(0), at, 0))
-        elif number is not None:
+        elif number is not None and not local.inputs[number].sender:
             fired = local.inputs[number].content
             self.has_timeouts |= fired[0].order is not None
         # A state stands for many lives, whose alarms correspond by position.
@@ -78,7 +78,8 @@ class Timetable:
         self, at: int, node: NodeId, since: int, alarm: Alarm, margin_us: int = 0
     ) -> None:
         description = f"{node}'s timer {alarm} is overdue at event {at}"
-        self._deadlines.append(((at, since, margin_us - alarm.high_us), description))
+        if node in self._local.servers:  # no protocol may rely on punctual clients
+            self._deadlines.append(((at, since, margin_us - alarm.high_us), description))
 
     def _enter(
         self, at: int, node: NodeId, effect: Effect, known: dict[object, tuple[int, Alarm]]

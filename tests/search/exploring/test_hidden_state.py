@@ -307,7 +307,7 @@ def test_reading_the_time_is_refused_although_the_node_catches_everything():
             except BaseException:  # noqa: BLE001
                 return 0
 
-    with pytest.raises(InputError, match=r"it reads the time \(test_hidden_state.py, line"):
+    with pytest.raises(InputError, match=r"it reads the time, .* \(test_hidden_state.py, line"):
         explored(Catches)
 
 

@@ -14,7 +14,7 @@ from paxos_des.search import explore
 from paxos_des.support.unknown_numbers import UnknownNumber
 
 NODE = """
-import contextlib, random, threading, simpy
+import contextlib, json, random, threading, simpy
 from paxos_des import Node
 class Idiom(Node):
     def on_start(self):
@@ -48,6 +48,10 @@ UNSAFE = {
     " and self.name",
     "on env": "env.first = (yield self.receive())[1]; yield self.receive(); yield env.timeout(1)\n"
     "x = env.first",
+    "bad draw": "yield env.timeout(random.randint(3, 1))",
+    "cause": "try:\n    raise OSError from KeyError((yield self.receive())[1])\n"
+    "except OSError as e:\n"
+    "    yield self.receive(); yield env.timeout(1); x = str(e.__cause__)",
     "resized": "d = {0: 0}\nfor _ in d:\n    d[1] = 0\n    yield self.receive()",
 }
 
@@ -100,6 +104,16 @@ def test_a_safe_idiom_passes_silently(explored, body, capsys):
     [
         ("x = env.now > 0.002", "reads the time"),
         ("x = (env.now,) == (env.now,)", "reads the time"),
+        ("with contextlib.suppress(TypeError): x = len(json.dumps(env.now))", "as a delay"),
+        ("self.learned(random.randint(1, 2), 0)", "random number"),
+        ("print('%d' % env.now)", "use an f-string"),
+        (
+            (
+                "a = env.now; b = a if (yield self.receive())[1] == 'a' else env.now; "
+                "yield self.receive(); yield env.timeout(1); x = (a, 0) < (b, 0)"
+            ),
+            "reads the time",
+        ),
         ("x = f'at {env.now}'", "in a string"),
         ("x = str(random.random())[2]", "in a string"),
         ("self.learned(0, random.randint(1, 6))", "random numbers"),
@@ -110,7 +124,7 @@ def test_a_safe_idiom_passes_silently(explored, body, capsys):
         ("yield env.timeout(random.randint(0, 1))", "may be exactly 0"),
         ("lock = threading.Lock(); yield self.receive(); lock.acquire()", r"main\.lock"),
     ],
-    ids=range(11),
+    ids=range(15),
 )
 def test_what_the_search_cannot_follow_is_refused_with_its_line(explored, body, why):
     with pytest.raises(InputError, match=rf"^cannot explore .*{why}.*\(idiom.py, line 11"):
