@@ -41,6 +41,9 @@ def test_misplaced_tests_are_reported_and_moved(pytester, monkeypatch):
     run("--tiers=update")
     assert file.read_text() == f"{tiers.HEADER}test_it.py::test_grows 2\n"
     run("-m", "not slow").assert_outcomes(passed=4, deselected=2)
+    monkeypatch.setattr(tiers, "TOTAL_S", tiers.BUDGET_S / 2)
+    run("--tiers=update")
+    assert file.read_text() == f"{tiers.HEADER}test_it.py::test_grows 1\n"
 
 
 @pytest.mark.smoke

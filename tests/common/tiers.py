@@ -3,6 +3,8 @@
 Each test function may use `BUDGET_S` in `make test`. Its cases are fast until that is spent, and
 the rest get the marker `slow`. `slow_tests.txt` lists each function that has slow cases, with the
 number of its fast ones. A new test is therefore fast until `make tiers` has measured it.
+
+All of them together may use `TOTAL_S`. If they need more, every function's budget shrinks.
 """
 
 import time
@@ -11,6 +13,8 @@ from itertools import accumulate
 
 import pytest
 
+TOTAL_S = 50
+"""The rest of the 3.5 CPU-minutes is for linters, collection, `smoke` tests and slower machines."""
 BUDGET_S = 0.1
 CORE_BUDGET_S = 0.5
 CORE = ("tests/sim/", "tests/checks/", "tests/paxos/", "tests/sweep/")
@@ -94,21 +98,35 @@ class Tiers:
             function, number, self._cases[function], cost_s = report.tier
             self._costs_s[function][number] = cost_s
 
+    def _measured(self):
+        """Yield each function with the costs of its cases, how many are fast, and its budget."""
+        for function, by_number in sorted(self._costs_s.items()):
+            if 0 in by_number:
+                costs_s = [by_number.get(number, 0) for number in range(max(by_number) + 1)]
+                present = min(self._listed.get(function, len(costs_s)), len(costs_s))
+                budget_s = CORE_BUDGET_S if function.startswith(CORE) else BUDGET_S
+                yield function, costs_s, present, budget_s
+
     def _misplaced(self):
         """Yield each misplaced function, how many cases should be fast, and its cost."""
-        for function, by_number in sorted(self._costs_s.items()):
-            if 0 not in by_number:
-                continue
-            costs_s = [by_number.get(number, 0) for number in range(max(by_number) + 1)]
-            present = min(self._listed.get(function, len(costs_s)), len(costs_s))
-            budget_s = CORE_BUDGET_S if function.startswith(CORE) else BUDGET_S
+        measured, counts, factor = list(self._measured()), {}, TOLERANCE
+        for function, costs_s, present, budget_s in measured:
             fewest = fast_cases(costs_s, budget_s / TOLERANCE)
-            if not fewest <= present <= fast_cases(costs_s, budget_s * TOLERANCE):
-                yield function, fast_cases(costs_s, budget_s), sum(costs_s)
+            fits = fewest <= present <= fast_cases(costs_s, budget_s * TOLERANCE)
+            counts[function] = present if fits else fast_cases(costs_s, budget_s)
+        while sum(sum(costs_s[: counts[name]]) for name, costs_s, *_ in measured) > TOTAL_S:
+            factor *= 0.95
+            for function, costs_s, _, budget_s in measured:
+                counts[function] = min(counts[function], fast_cases(costs_s, budget_s * factor))
+        for function, costs_s, present, _ in measured:
+            if counts[function] != present:
+                yield function, counts[function], sum(costs_s)
 
     def pytest_terminal_summary(self, terminalreporter):
         if self._mode is None or hasattr(terminalreporter.config, "workerinput"):
             return
+        total_s = sum(sum(costs_s[:present]) for _, costs_s, present, _ in self._measured())
+        terminalreporter.line(f"the fast tests took {total_s:.0f} s of their {TOTAL_S} s")
         misplaced = list(self._misplaced())
         terminalreporter.section(f"{len(misplaced)} misplaced tests")
         for function, count, cost_s in misplaced:
