@@ -76,8 +76,8 @@ PIECES = (
 def program(seed, directory):
     random = Random(seed)  # noqa: S311
     text = HEAD.replace("START", random.choice(["self.env.process"] * 3 + ["self.start_process"]))
-    for name, length in (("first", 2), ("second", 1)):
-        body = indent("\n".join(random.choices(PIECES, k=length)), " " * 12)
+    for name, last in (("first", PIECES[seed % len(PIECES)]), ("second", "")):
+        body = indent(f"{random.choice(PIECES)}\n{last}", " " * 12)
         text += PROCESS.replace("BODY", body).replace("NAME", name)
     for word, choices in (("KIND", "AAB"), ("TIME", ("0.001", "0.002"))):
         while word in text:
