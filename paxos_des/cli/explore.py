@@ -14,6 +14,7 @@ from paxos_des.cli.console import (
     print_text,
 )
 from paxos_des.cli.files import page_beside, save_with_test, scenario_of
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.search.exploring import explore as search
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.fuzzing.fuzz import with_free_file
@@ -24,6 +25,7 @@ TELL_EVERY_S = 5
 SHRINK_RUNS = 2_000
 
 
+@quiet_nodes(keeps_breakpoints=True)
 def explore(
     *,
     scenario: str | None,

@@ -222,7 +222,8 @@ def _label() -> str | None:
         return None
     guard = None if IN_SIGNAL_HANDLER.get() else _active.get(get_ident())
     if guard is None or not (node := active_node(env := guard._cluster.env)):
-        return ""
+        # `explore` runs nodes outside the cluster.
+        return None if guard and guard._is_quiet and handler_stack(sys._getframe()) else ""
     return None if guard._is_quiet else f"[{format_duration(env.now)} {node}] "
 
 

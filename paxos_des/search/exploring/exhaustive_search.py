@@ -86,6 +86,7 @@ class ExhaustiveSearch:
     def states(self) -> int:
         return len(self.round.visited) if self.round else 0
 
+    @quiet_nodes(keeps_breakpoints=True)
     def run(self) -> Exploration:
         scenario = self._scope.scenario
         with watching_calls("nothing"):
@@ -133,8 +134,7 @@ class ExhaustiveSearch:
         except ViolatedError as error:
             assert self.round is not None
             self._path = self.round.path()
-            is_global = error.args[0] not in (*AGREEMENT_CHECKS, "no-exceptions")
-            self._timetable = Timetable(local, self._path, is_global=is_global)
+            self._timetable = Timetable(local, self._path, error.args[0])
             raise
         finally:
             self._unseen = [*local.unseen(), *self._judge.unseen()]

@@ -3,19 +3,25 @@
 from collections import defaultdict
 from collections.abc import Sequence
 
+from paxos_des.checks.voting import VOTING_CHECKS
 from paxos_des.names import NodeId
 from paxos_des.search.exploring.alarms import Alarm, Expiry
 from paxos_des.search.exploring.local_states import Effect, Life, LocalStates
 from paxos_des.search.exploring.moves import NodeStep
+from paxos_des.search.exploring.scope import AGREEMENT_CHECKS
 
 _Gap = tuple[int, int, int]
 """Two steps, and the least number of microseconds by which the second follows the first."""
 
 
 class Timetable:
-    """Steps count from 1, and 0 is the start. If `is_global`, the last step sees all nodes."""
+    """Steps count from 1, and 0 is the start.
 
-    def __init__(self, local: LocalStates, steps: Sequence[NodeStep], *, is_global: bool) -> None:
+    The order of independent steps matters only if `check` reads votes or is an invariant. An
+    invariant also sees a node whose timer has not fired.
+    """
+
+    def __init__(self, local: LocalStates, steps: Sequence[NodeStep], check: str) -> None:
         self._local, self._size = local, len(steps) + 1
         self._states: dict[NodeId, int] = {}
         self._last: dict[NodeId, int] = {}  # the latest step of each node
@@ -32,9 +38,9 @@ class Timetable:
         for at, step in enumerate(steps, 1):
             if not step.is_first_start:
                 self._add(at, step)
-        for node in self._alarms if is_global else ():
+        for node in () if check in (*AGREEMENT_CHECKS, "no-exceptions") else self._alarms:
             self._gaps.append((self._last[node], len(steps), 0))
-            for since, alarm in self._alarms[node]:
+            for since, alarm in () if check in VOTING_CHECKS else self._alarms[node]:
                 self._add_deadline(len(steps), node, since, alarm)
         self.latest_us = self._solve(self._gaps + self._longest)
         self.overdue = ""  # describes the first timer that cannot be punctual

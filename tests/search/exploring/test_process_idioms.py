@@ -14,7 +14,7 @@ from paxos_des.search import explore
 from paxos_des.support.unknown_numbers import UnknownNumber
 
 NODE = """
-import contextlib, json, random, threading, simpy
+import contextlib, json, logging, random, threading, simpy
 from paxos_des import Node
 class Idiom(Node):
     def on_start(self):
@@ -90,13 +90,15 @@ def test_a_counterexample_says_if_a_longer_timeout_wins(explored):
         "yield self.receive(timeout=self.random.uniform(1, 2))",
         "yield env.timeout(random.randint(150, 300) / 1000) | self.sleep(random.expovariate(5))",
         "self.began = env.now; unused = threading.Lock(); yield self.receive()",
+        "yield self.receive(); logging.getLogger('idiom').warning('at %s', env.now)",
     ],
-    ids=range(5),
+    ids=range(6),
 )
-def test_a_safe_idiom_passes_silently(explored, body, capsys):
+def test_a_safe_idiom_passes_silently(explored, body, capsys, caplog):
     assert explored(body).verdict == "ok"
     gc.collect()
     assert capsys.readouterr() == ("", "")
+    assert not caplog.records
 
 
 @pytest.mark.parametrize(
