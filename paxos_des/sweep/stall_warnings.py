@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from paxos_des.cluster.untested import category_of
+from paxos_des.cluster.untested import warning_class
 from paxos_des.sweep.advice import likewise, where
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.sweep_hooks import Row
@@ -26,4 +26,4 @@ class StallWarnings:
     def warnings(self) -> Iterator[Warning]:
         for key, by_point in self._by_key.items():
             first, *others = by_point.values()
-            yield category_of(key)(first + likewise(len(others)))
+            yield warning_class(key)(first + likewise(len(others)))
