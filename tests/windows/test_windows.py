@@ -36,7 +36,7 @@ def typed(line, folder):
 
 
 def printed_commands(output):
-    return re.findall(r"^  (paxos-des .*)", output, re.MULTILINE)
+    return re.findall(r"^(?:save +|  )(paxos-des .*)", output, re.MULTILINE)
 
 
 def assert_repeats(line, folder):
