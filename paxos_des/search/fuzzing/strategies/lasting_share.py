@@ -5,8 +5,8 @@ asked for that deadline, and a protocol may be meant to wait for all its nodes. 
 misses it is no violation: it is *late* if it meets a longer deadline, and else *stuck*.
 
 These liveness runs get a fifth of the simulated events. They start by crashing each node that the
-protocol can spare, one per run, with no other faults. They are skipped if the user's settings are
-incompatible with a deadline.
+protocol can spare, one per run, with no other faults. Some later ones have `log_gaps`. They are all
+skipped if the user's settings are incompatible with a deadline.
 
 If a liveness run violates safety, its counterexample is saved without the deadline, which plays no
 part in the bug.
@@ -23,11 +23,15 @@ from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.faults.lasting_faults import spare_nodes
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.coverage_guided import START_EVENTS, CoverageGuided
+from paxos_des.search.fuzzing.strategies.log_gaps import LogGaps, may_leave_gaps
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
 from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation
+from paxos_des.search.shrinking.cuts import without_nemesis
 
 LASTING = "lasting"
 OTHER_WORK = 4
@@ -36,7 +40,7 @@ FIRST_AFTER = 8
 """So many seeds of a round come before the first with lasting faults. They find the easy bugs."""
 SHORT_FAULTS, SHORT_REQUESTS = "1s", 12
 """Of a short run, which has a third of the events. Most bugs show as often in it."""
-CYCLE = ("short", "few requests", "short", "whole")
+CYCLE = ("gap", "short", "few requests", "gap", "short", "whole")
 """The runs take turns. Some bugs need the whole time of the faults. Those of elections then show
 if the clients are done early, and others if they are not."""
 PATIENCE = 4
@@ -106,6 +110,9 @@ class LastingShare(Strategy):
         short = _shortened(lasting)
         self._short = Variation(short, seeds_each=1)
         self._one_crash = _with_one_crash(short)
+        self._spare = spare_nodes(lasting) if self._one_crash else []
+        self._gaps = StepFaults(lasting, ()) if may_leave_gaps(lasting) else None
+        self._cycle = [kind for kind in CYCLE if self._gaps or kind != "gap"]
         self._of_progress = deadline_checks(lasting)
         self._checks = tuple(dict.fromkeys((*checks, *self._of_progress)))
         self.round_size = self._guided.round_size
@@ -129,11 +136,32 @@ class LastingShare(Strategy):
     def _next_scenario(self, seed: int) -> Scenario:
         if self._lasting_runs < len(self._one_crash):
             return self._one_crash[self._lasting_runs]
-        cycles, place = divmod(self._lasting_runs - len(self._one_crash), len(CYCLE))
-        if CYCLE[place] == "few requests":  # as the first run of any search has
+        cycles, place = divmod(self._lasting_runs - len(self._one_crash), len(self._cycle))
+        kind = self._cycle[place]
+        if kind == "few requests":  # as the first run of any search has
             return self._whole.scenario_of(seed, earlier_runs=0)
-        variation = self._short if CYCLE[place] == "short" else self._whole
+        if kind == "gap" and (with_gap := self._with_gap(seed)):
+            return with_gap
+        variation = self._whole if kind == "whole" else self._short
         return variation.scenario_of(seed, earlier_runs=SMALL_FIRST + cycles)
+
+    def _with_gap(self, seed: int) -> Scenario | None:
+        """Return a scenario whose script leaves a gap in the log with this seed, if possible.
+        A stuck schedule is reported as a scenario and a seed, so it cannot have overrides.
+        """
+        assert self._gaps is not None, seed
+        self._gaps.start_round()  # with no steps to aim at, it adds no other faults
+        short = self._gaps.try_gap(seed)
+        self._events_owed += OTHER_WORK * (START_EVENTS + short.attempt.steps)
+        gaps = short.director
+        assert isinstance(gaps, LogGaps), gaps
+        if (removal := gaps.removal) is None:
+            return None
+        if gaps.leader in self._spare:
+            removal = Fault(removal.at_us, "leave", (gaps.leader,), state="crash")
+        with suppress(ScenarioError):  # other keys may rule that out
+            return without_nemesis(short.scenario).replace(faults=(*gaps.script, removal))
+        return None
 
     def _attempt_lasting(self, scenario: Scenario, seed: int) -> Attempt:
         """Run a seed with a deadline. Only the other checks decide its verdict."""

@@ -1,0 +1,199 @@
+"""Leaves a gap in the log of a custom protocol, which the next leader has to fill.
+
+One proposal is lost on all links, and so are its retransmissions. A later proposal arrives, and the
+leader then crashes or is cut off. Random faults almost never do all of this in time.
+
+A *proposal* is a message that its sender has not sent before, of a type that servers broadcast or
+answer. Its cause does not matter, so a leader may queue or batch its requests. If the message is
+really a commit, the gap is in what the followers have learned.
+"""
+
+from collections import Counter
+from collections.abc import Container
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.director import BEGINS_AFTER_US, StepPlan, StepRule
+from paxos_des.cluster.faults.steps import SendStep
+from paxos_des.names import NodeId, group_of
+from paxos_des.node.runtime.timers import Timer
+from paxos_des.node.values.encoding import message_fields, to_json
+from paxos_des.node.values.parcels import as_sent
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.triggers import Trigger
+from paxos_des.search.fuzzing.strategies.stale_copies import NO_COPIES, Link, StaleCopies
+from paxos_des.search.fuzzing.variation import step_kinds
+from paxos_des.sim.choices import Choice, canonical_json
+from paxos_des.sim.delays import median_us
+from paxos_des.sim.events import SendEvent
+from paxos_des.sim.fault_kinds import FaultKind
+
+LOST_PROPOSALS = ((0,), (0,), (0, 1), (0, 2))
+"""Which of the leader's next proposals are lost: one, two in a row, or two with a vote between."""
+LIKELY_ONE_IN, UNLIKELY_ONE_IN = 2, 8
+"""How rarely a gap begins at a proposal whose type is broadcast and answered, or only one."""
+REMAINING_DELAYS = (0, 4, 8)
+"""For how many median delays the leader stays, so that it may commit the slot after the gap."""
+REMOVALS: tuple[FaultKind, ...] = ("crash", "partition")
+
+_Kind = tuple[type, type]
+"""The class of a message, and the tag in its fields: one class may serve for all messages."""
+
+
+def may_leave_gaps(scenario: Scenario) -> bool:
+    """Return whether a user's nodes get several requests, may lose messages, and may be removed."""
+    servers = scenario.roles.servers
+    if not scenario.definition.kinds or len(servers) <= 1 or scenario.requests <= 1:
+        return False
+    if scenario.transport != "datagram" or scenario.faults or scenario.links:
+        return False
+    return scenario.drop > 0 and any(kind in step_kinds(scenario) for kind in REMOVALS)
+
+
+@dataclass
+class _Gap:
+    """The state of one leader's gap. A leader may send each receiver its own message."""
+
+    first: SendStep
+    kind: _Kind
+    proposals: Counter[NodeId] = field(default_factory=Counter)  # since then, by receiver
+    lost: set[tuple[Link, str]] = field(default_factory=set)
+    has_later_proposal: bool = False
+
+
+class LogGaps(StaleCopies):
+    """Leaves one gap. The rules of the plan apply only afterwards, to disturb the recovery."""
+
+    def __init__(self, cluster: Cluster, plan: StepPlan, kinds: Container[FaultKind]) -> None:
+        super().__init__(cluster, plan, NO_COPIES)
+        self.leader: NodeId = ""
+        self.removal: Fault | None = None  # of that leader, once it has left a gap
+        self.script: list[Fault] = []
+        """Faults that lose the same messages as `losses`."""
+        self._removals = [kind for kind in REMOVALS if kind in kinds]
+        self._lost_proposals = self._random.choice(LOST_PROPOSALS)
+        self._gap: _Gap | None = None
+        self._seen: set[tuple[Link, str]] = set()
+        self._sends: Counter[tuple[NodeId, type]] = Counter()  # by sender and type
+        self._proposed_us: dict[tuple[NodeId, _Kind], int] = {}
+        self._broadcast: set[_Kind] = set()
+        self._answered: set[_Kind] = set()
+        self._cut: list[Link] = []
+        self._losses: list[tuple[SendEvent, Link]] = []
+
+    def losses(self) -> tuple[Choice, ...]:
+        """Return the lost messages as overrides."""
+        return tuple(Choice(self._key_of("drop", *loss), answer=True) for loss in self._losses)
+
+    def _applies(self, rule: StepRule, node: NodeId) -> bool:
+        return self.removal is not None and super()._applies(rule, node)
+
+    def _on_step(self, step: SendStep) -> None:
+        super()._on_step(step)
+        self._sends[step.node, type(step.message)] += 1
+        if self._losses and self._is_sent_with(step, self._losses[-1][0]):
+            following = Trigger(node=step.node, sends=type(step.message).__name__)
+            self.script[-1] = replace(self.script[-1], until=following)
+        while self._cut:
+            self._cluster.network.set_faults(*self._cut.pop(), lost_types=())
+        if self.removal is None and self._is_to_other_servers(step):
+            kind = _kind_of(step.message)
+            self._classify(step, kind)
+            if self._is_lost(step, kind):
+                self._lose(step)
+
+    def _classify(self, step: SendStep, kind: _Kind) -> None:
+        """Note which kinds of message are broadcast, and which are answered."""
+        receivers: set[NodeId] = set()
+        for sent in self._sent[-2:]:  # this step, and the previous one of the same microsecond
+            if sent.node == step.node and _kind_of(sent.message) == kind:
+                receivers.update(sent.targets)
+        if len(receivers) > 1:
+            self._broadcast.add(kind)
+        elif step.cause is not None and type(step.cause) is not Timer:
+            self._answered.add(_kind_of(step.cause))
+
+    def _is_sent_with(self, step: SendStep, lost: SendEvent) -> bool:
+        is_same_type = type(step.message) is type(lost.message)
+        return is_same_type and (step.node, self._env.now) == (lost.node, lost.time_us)
+
+    def _is_lost(self, step: SendStep, kind: _Kind) -> bool:
+        """Count a message, and return whether it belongs to the gap."""
+        receiver = next(target for target in step.targets if target != step.node)
+        content = canonical_json(to_json(step.message))
+        sent = (step.node, receiver), content
+        is_new = sent not in self._seen
+        copies = {((step.node, target), content) for target in step.targets}
+        self._seen |= copies
+        if is_new and self._gap is None and self._begins_gap(step.node, kind):
+            self._gap = _Gap(step, kind)
+            self._env.call_at(self._env.now + self._patience_us, self._close, self._gap)
+        gap = self._gap
+        if gap is None or (step.node, kind) != (gap.first.node, gap.kind):
+            return False
+        if is_new:
+            if gap.proposals[receiver] in self._lost_proposals:
+                gap.lost |= copies
+            else:
+                self._on_later_proposal(gap, gap.proposals[receiver])
+            gap.proposals.update(step.targets)
+        return sent in gap.lost
+
+    def _lose(self, step: SendStep) -> None:
+        """Cut the links of a message until the next one is sent."""
+        node, kind, now_us = step.node, type(step.message), self._env.now
+        sent = SendEvent(self._cluster.trace.events, now_us, node, step.targets, step.message, [])
+        self._cut = [(node, target) for target in step.targets if target != node]
+        for link in self._cut:
+            self._cluster.network.set_faults(*link, lost_types=(kind.__name__,))
+            self._losses.append((sent, link))
+        trigger = Trigger(node=node, sends=kind.__name__, nth=self._sends[node, kind])
+        ends = node, f"{group_of(step.targets[0])}-*"
+        loss = Fault(0, "filter", ends, duration_us=1, types=trigger.types, on=trigger)
+        self.script.append(loss)
+
+    @property
+    def _patience_us(self) -> int:
+        """How long to wait for a later proposal, which a leader without a pipeline never makes."""
+        return self._plan.nemesis.lasts_us[1] // 2
+
+    def _begins_gap(self, node: NodeId, kind: _Kind) -> bool:
+        now_us = self._env.now
+        if self._proposed_us.get((node, kind)) == now_us:  # it may be in mid-broadcast
+            return False
+        self._proposed_us[node, kind] = now_us
+        if not self._plan.from_us <= now_us < self._plan.nemesis.until_us - self._patience_us:
+            return False
+        # By the first response, a leader is elected, and its types of message are known.
+        if not 1 < self._unanswered < self._cluster.scenario.total_requests:
+            return False
+        is_broadcast = kind in self._broadcast
+        is_answered = kind in self._answered
+        one_in = LIKELY_ONE_IN if is_broadcast and is_answered else UNLIKELY_ONE_IN
+        return (is_broadcast or is_answered) and self._random.chance(one_in)
+
+    def _on_later_proposal(self, gap: _Gap, number: int) -> None:
+        gap.has_later_proposal = True
+        if number == max(self._lost_proposals) + 1:
+            delay_us = median_us(self._cluster.scenario.delay)
+            stays_us = self._random.choice(REMAINING_DELAYS) * delay_us + BEGINS_AFTER_US
+            self._env.call_at(self._env.now + stays_us, self._close, gap)
+
+    def _close(self, gap: _Gap) -> None:
+        """Remove the leader if it has left a gap. Otherwise, try again with another proposal."""
+        if gap is not self._gap:
+            return
+        self._gap, leader = None, gap.first.node
+        kinds = [kind for kind in self._removals if self._may_stop(leader, kind)]
+        if gap.has_later_proposal and kinds:
+            fault = self._fault(self._random.choice(kinds), gap.first)
+            self._add(fault, self._env.now, self._plan.longest_us)
+            self.removal = next(iter(self._faults), None)
+            self.leader = self._victim = leader
+
+
+def _kind_of(message: object) -> _Kind:
+    return type(message), type(as_sent(message_fields(message)))
