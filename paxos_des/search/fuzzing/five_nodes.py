@@ -23,7 +23,9 @@ ADVISORY_SIZES = (FIVE, 4)
 OTHER_WORK = 7
 """The schedules of the search get this many times as many events as each advisory size."""
 FIRST_AFTER = 8
-"""So many seeds of a round come before the first such run. They find the easy bugs."""
+"""So many seeds of a search come before the first such run. They find the easy bugs."""
+POOLED_SEEDS = 128
+"""Shorter rounds pool their advisory runs. Each size takes its own round, to spread the load."""
 
 
 class AdvisoryViolation(msgspec.Struct, frozen=True):
@@ -67,21 +69,26 @@ class AdvisoryRuns:
         self.nodes = nodes
         self._strategy = CoverageGuided(scenario, checks)
         self._seeds_max = min(first_round, self._strategy.round_size)
-        self.start_round(0)
+        self.start_round(range(first_round), 0)
 
-    def start_round(self, seed: int) -> None:
+    def start_round(self, seeds: range, earlier_seeds: int) -> None:
+        """Give one of several short rounds the runs of them all, because the first few runs of a
+        strategy find only easy bugs. The first round of a search keeps its own share.
+        """
+        rounds = max(1, POOLED_SEEDS // len(seeds)) if earlier_seeds else 1
+        has_turn = (earlier_seeds // len(seeds) + self.nodes + 1) % rounds == 0
+        self._shares = rounds if has_turn else 0
+        self._due_from = seeds.start + (0 if earlier_seeds else FIRST_AFTER)
         self._strategy.start_round()
-        self._first_seed = self._next_seed = seed
+        self._first_seed = self._next_seed = seeds.start
         self._events_owed = 0  # to these runs
         self._is_over = False
 
     def is_due(self, seed: int, attempt: Attempt) -> bool:
         """Count a schedule of the search, and return whether a run follows it."""
         self._is_over |= attempt.violation is not None
-        self._events_owed += START_EVENTS + attempt.steps
-        return (
-            not self._is_over and self._events_owed > 0 and seed >= self._first_seed + FIRST_AFTER
-        )
+        self._events_owed += self._shares * (START_EVENTS + attempt.steps)
+        return not self._is_over and self._events_owed > 0 and seed >= self._due_from
 
     def run(self, after_seed: int) -> AdvisoryViolation | None:
         """Make the next run, and return its violation."""

@@ -44,6 +44,9 @@ class Branching:
         route = min(self.routes.values(), key=lambda one: one.visits, default=None)
         if route is None or route.visits * RARE_ONE_IN >= self._runs:
             return None
+        return self.continue_from(route, seed)
+
+    def continue_from(self, route: Route, seed: int) -> Attempt:
         route.visits += 1
         earlier = (one for one in route.branches if one[0] < route.time_us)
         branches = (*earlier, (route.time_us, Random(seed, "branching").getrandbits64()))

@@ -38,6 +38,10 @@ OTHER_WORK = 4
 """The other schedules get so many times as many events."""
 FIRST_AFTER = 8
 """So many seeds of a round come before the first with lasting faults. They find the easy bugs."""
+CRASHES_AFTER = 16
+"""After this many seeds, the remaining single crashes run in a row, so that `skip` omits none."""
+SEEDS_PER_HALF_CYCLE = 32
+"""A typical figure. `skip` omits whole halves of `CYCLE`, so that each short round has a gap."""
 SHORT_FAULTS, SHORT_REQUESTS = "1s", 12
 """Of a short run, which has a third of the events. Most bugs show as often in it."""
 CYCLE = ("gap", "short", "few requests", "gap", "short", "whole")
@@ -111,8 +115,10 @@ class LastingShare(Strategy):
         self._short = Variation(short, seeds_each=1)
         self._one_crash = _with_one_crash(short)
         self._spare = spare_nodes(lasting) if self._one_crash else []
-        self._gaps = StepFaults(lasting, ()) if may_leave_gaps(lasting) else None
-        self._cycle = [kind for kind in CYCLE if self._gaps or kind != "gap"]
+        has_own_faults = lasting.has_outages or "nemesis" in lasting.given_keys
+        has_gaps = may_leave_gaps(lasting) and not has_own_faults
+        self._gaps = StepFaults(lasting, checks=()) if has_gaps else None
+        self._cycle = [kind for kind in CYCLE if has_gaps or kind != "gap"]
         self._of_progress = deadline_checks(lasting)
         self._checks = tuple(dict.fromkeys((*checks, *self._of_progress)))
         self.round_size = self._guided.round_size
@@ -123,9 +129,19 @@ class LastingShare(Strategy):
         self._seeds_in_round = self._lasting_runs = 0
         self._events_owed = 0  # of the other schedules, before the next one with lasting faults
 
+    def skip(self, seeds: int) -> None:
+        self._guided.skip(seeds)
+        self._seeds_in_round = seeds
+        self._lasting_runs = max(0, seeds - CRASHES_AFTER)
+        if self._lasting_runs >= len(self._one_crash):
+            skipped_runs = seeds // SEEDS_PER_HALF_CYCLE * len(CYCLE) // 2
+            self._lasting_runs = len(self._one_crash) + skipped_runs
+
     def attempt(self, seed: int) -> Attempt:
         self._seeds_in_round += 1
-        if self._seeds_in_round <= FIRST_AFTER or self._events_owed > 0:
+        is_due = self._seeds_in_round > FIRST_AFTER and self._events_owed <= 0
+        has_crashes_left = self._lasting_runs < len(self._one_crash)
+        if not (is_due or (has_crashes_left and self._seeds_in_round > CRASHES_AFTER)):
             attempt = self._guided.attempt(seed)
             self._events_owed -= START_EVENTS + attempt.steps
             return attempt
@@ -150,8 +166,8 @@ class LastingShare(Strategy):
         A stuck schedule is reported as a scenario and a seed, so it cannot have overrides.
         """
         assert self._gaps is not None, seed
-        self._gaps.start_round()  # with no steps to aim at, it adds no other faults
-        short = self._gaps.try_gap(seed)
+        self._gaps.start_round()  # the result must not depend on earlier rounds
+        short = self._gaps.try_gap(seed, stops=True)
         self._events_owed += OTHER_WORK * (START_EVENTS + short.attempt.steps)
         gaps = short.director
         assert isinstance(gaps, LogGaps), gaps

@@ -37,6 +37,9 @@ LIKELY_ONE_IN, UNLIKELY_ONE_IN = 2, 8
 """How rarely a gap begins at a proposal whose type is broadcast and answered, or only one."""
 REMAINING_DELAYS = (0, 4, 8)
 """For how many median delays the leader stays, so that it may commit the slot after the gap."""
+TRIES, PATIENCE_SHARE = 3, 4
+"""A leader without a pipeline makes no later proposal. Each try therefore waits only for the
+duration of the longest fault, divided by this share."""
 REMOVALS: tuple[FaultKind, ...] = ("crash", "partition")
 
 _Kind = tuple[type, type]
@@ -65,9 +68,13 @@ class _Gap:
 
 
 class LogGaps(StaleCopies):
-    """Leaves one gap. The rules of the plan apply only afterwards, to disturb the recovery."""
+    """Leaves one gap, and removes the leader with one of these `kinds` of fault. Then the run
+    either `stops`, or the rules of the plan begin to apply, which disturbs the recovery.
+    """
 
-    def __init__(self, cluster: Cluster, plan: StepPlan, kinds: Container[FaultKind]) -> None:
+    def __init__(
+        self, cluster: Cluster, plan: StepPlan, kinds: Container[FaultKind], *, stops: bool
+    ) -> None:
         super().__init__(cluster, plan, NO_COPIES)
         self.leader: NodeId = ""
         self.removal: Fault | None = None  # of that leader, once it has left a gap
@@ -76,6 +83,8 @@ class LogGaps(StaleCopies):
         self._removals = [kind for kind in REMOVALS if kind in kinds]
         self._lost_proposals = self._random.choice(LOST_PROPOSALS)
         self._gap: _Gap | None = None
+        self._stops, self._tries_left = stops, TRIES
+        self._patience_us = plan.longest_us // PATIENCE_SHARE
         self._seen: set[tuple[Link, str]] = set()
         self._sends: Counter[tuple[NodeId, type]] = Counter()  # by sender and type
         self._proposed_us: dict[tuple[NodeId, _Kind], int] = {}
@@ -95,11 +104,12 @@ class LogGaps(StaleCopies):
         super()._on_step(step)
         self._sends[step.node, type(step.message)] += 1
         if self._losses and self._is_sent_with(step, self._losses[-1][0]):
+            # The script's filter lasts a microsecond, so it would also lose this message.
             following = Trigger(node=step.node, sends=type(step.message).__name__)
             self.script[-1] = replace(self.script[-1], until=following)
         while self._cut:
             self._cluster.network.set_faults(*self._cut.pop(), lost_types=())
-        if self.removal is None and self._is_to_other_servers(step):
+        if self._tries_left and self._is_to_other_servers(step):
             kind = _kind_of(step.message)
             self._classify(step, kind)
             if self._is_lost(step, kind):
@@ -155,11 +165,6 @@ class LogGaps(StaleCopies):
         loss = Fault(0, "filter", ends, duration_us=1, types=trigger.types, on=trigger)
         self.script.append(loss)
 
-    @property
-    def _patience_us(self) -> int:
-        """How long to wait for a later proposal, which a leader without a pipeline never makes."""
-        return self._plan.nemesis.lasts_us[1] // 2
-
     def _begins_gap(self, node: NodeId, kind: _Kind) -> bool:
         now_us = self._env.now
         if self._proposed_us.get((node, kind)) == now_us:  # it may be in mid-broadcast
@@ -188,11 +193,16 @@ class LogGaps(StaleCopies):
             return
         self._gap, leader = None, gap.first.node
         kinds = [kind for kind in self._removals if self._may_stop(leader, kind)]
+        self._tries_left -= 1
         if gap.has_later_proposal and kinds:
             fault = self._fault(self._random.choice(kinds), gap.first)
             self._add(fault, self._env.now, self._plan.longest_us)
             self.removal = next(iter(self._faults), None)
             self.leader = self._victim = leader
+            self._tries_left, self._left = 0, self._left - 1
+            self._next_us = self._env.now + max(self._plan.kept_us, self._plan.every_us)
+        if self._stops and not self._tries_left:
+            self._env.stop()
 
 
 def _kind_of(message: object) -> _Kind:

@@ -31,6 +31,13 @@ class SeveralSizes(Strategy):
         for strategy in (self._usual, *self._others):
             strategy.start_round()
 
+    def skip(self, seeds: int) -> None:
+        pairs = seeds // (2 * TURN)
+        self._usual.skip(pairs * TURN)
+        if turns_each := pairs // len(self._others):
+            for strategy in self._others:
+                strategy.skip(turns_each * TURN)
+
     def attempt(self, seed: int) -> Attempt:
         pair, is_other = divmod(seed // TURN, 2)
         strategy = self._others[pair % len(self._others)] if is_other else self._usual

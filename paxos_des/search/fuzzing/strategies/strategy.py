@@ -30,6 +30,11 @@ class Strategy:
     def start_round(self) -> None:
         """Discard what was learned. Rounds are independent, so any process can try any of them."""
 
+    def skip(self, seeds: int) -> None:
+        """Begin a new round with the kinds of run that would follow this many seeds. Short rounds
+        would otherwise consist mostly of the easy runs with which a search starts.
+        """
+
     @staticmethod
     def varied_keys(scenario: Scenario) -> list[str]:
         """Return the keys of a scenario that differ between its runs."""
