@@ -20,7 +20,7 @@ class Gossip(Node):
         self.send(self.peers, request.number)
         self.reply(request)
 
-    def on_message(self, sender, message):
+    def on_message(self, _, message):
         self.learned(message, message)
 
 
