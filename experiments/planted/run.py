@@ -31,8 +31,6 @@ from experiments.planted.mistakes import PROTOCOLS, Mistake, mistakes_of, sample
 from experiments.planted.trial import Limits, Outcome, Result, try_mistake
 
 SIZE, SEARCH_S, SHRINK_S = 16, 5, 5
-SMALL = 12
-"""A failure with at most so many overrides is easy to read."""
 
 Results = dict[Mistake, Result]
 
@@ -56,30 +54,22 @@ def by_protocol(results: Results) -> dict[str, list[Result]]:
 
 
 def table_of_outcomes(results: Results) -> Iterator[str]:
-    yield _row("protocol", "mistakes", *(outcome.value for outcome in Outcome))
-    yield "|---|--:|" + "--:|" * len(Outcome)
-    for protocol, row in by_protocol(results).items():
-        outcomes = [result.outcome for result in row]
-        yield _row(protocol, len(row), *map(outcomes.count, Outcome))
-
-
-def table_of_work(results: Results, outcome: Outcome) -> Iterator[str]:
-    """Yield how soon the mistakes with an outcome were found, and how small their failures are."""
-    columns = ("found", "CPU seconds", "in all", "seeds", "overrides", f"at most {SMALL}")
-    yield _row(outcome.value, *columns)
+    """Yield the count of each outcome, and the cost and size of what the search has found."""
+    work = ("CPU seconds", "seeds", "overrides")
+    columns = ("mistakes", *(outcome.value for outcome in Outcome), *work)
+    yield _row("protocol", *columns)
     yield "|---|" + "--:|" * len(columns)
     for protocol, row in by_protocol(results).items():
-        found = [result for result in row if result.outcome is outcome]
-        seconds = [result.search_s for result in found]
+        outcomes = [result.outcome for result in row]
+        found = [result for result in row if result.outcome in (Outcome.UNSAFE, Outcome.STUCK)]
         sizes = [result.overrides for result in found if result.overrides is not None]
         yield _row(
             protocol,
-            len(found),
-            _median_and_largest(seconds, digits=1),
-            f"{sum(seconds):.1f}",
+            len(row),
+            *map(outcomes.count, Outcome),
+            _median_and_largest([result.search_s for result in found], digits=1),
             _median_and_largest([result.seeds for result in found]),
             _median_and_largest([*sizes]),
-            sum(size <= SMALL for size in sizes),
         )
 
 
@@ -165,8 +155,6 @@ def main(arguments: list[str] | None = None) -> int:
             show(line_of(mistake, result))
     if not asked.names or any(name in PROTOCOLS for name in asked.names):
         show("", *table_of_outcomes(results), sep="\n")
-        for outcome in (Outcome.UNSAFE, Outcome.STUCK):
-            show("", *table_of_work(results, outcome), sep="\n")
         show("\nA cell with two numbers has the median and the largest.")
     return 0
 

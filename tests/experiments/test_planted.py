@@ -60,21 +60,19 @@ def test_a_sample_depends_on_its_seed_and_is_the_start_of_a_larger_one():
     assert sample_of("processes", 1, 5) != sample_of("processes", 2, 5)
 
 
-def test_the_tables_have_a_row_for_each_protocol_and_the_total():
+def test_the_table_has_a_row_for_each_protocol_and_the_total():
     first, second, third = sample_of("raft", 1, 2) + sample_of("processes", 1, 1)
     results = {
         first: Result(Outcome.UNSAFE, 1.0, 10, "agreement", 3),
         second: Result(Outcome.NOT_FOUND, 5.0, 200),
-        third: Result(Outcome.UNSAFE, 2.0, 30, "agreement", 41),
+        third: Result(Outcome.STUCK, 2.0, 30, "liveness", 41),
     }
 
     assert list(run.table_of_outcomes(results))[2:] == [
-        "| raft | 2 | 0 | 1 | 0 | 0 | 1 |",
-        "| processes | 1 | 0 | 1 | 0 | 0 | 0 |",
-        "| total | 3 | 0 | 2 | 0 | 0 | 1 |",
+        "| raft | 2 | 0 | 1 | 0 | 0 | 1 | 1.0 (1.0) | 10 (10) | 3 (3) |",
+        "| processes | 1 | 0 | 0 | 1 | 0 | 0 | 2.0 (2.0) | 30 (30) | 41 (41) |",
+        "| total | 3 | 0 | 1 | 1 | 0 | 1 | 1.5 (2.0) | 20 (30) | 22 (41) |",
     ]
-    *_, total = run.table_of_work(results, Outcome.UNSAFE)
-    assert total == "| total | 2 | 1.5 (2.0) | 3.0 | 20 (30) | 22 (41) | 1 |"
 
 
 def test_an_unknown_name_is_refused_with_the_nearest_one(capsys):
