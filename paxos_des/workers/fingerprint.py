@@ -22,6 +22,7 @@ from paxos_des.errors import raise_if_from_outside
 from paxos_des.node.values.identity import written_members
 from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, versions_of
 from paxos_des.support.deferred_code import finish_lazy_imports
+from paxos_des.support.reachable_code import nested_code
 
 _IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
 _OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
@@ -125,7 +126,7 @@ class Fingerprint:
             function.__kwdefaults__,
             vars(function),
         )
-        for code in _nested(function.__code__):
+        for code in nested_code(function.__code__):
             yield from (
                 names[name] for name in code.co_names if name in names and name not in _CACHES
             )
@@ -173,13 +174,6 @@ def _parts_of_instance(one: Any) -> Iterator[object]:  # noqa: ANN401 - likewise
             )
         except Exception as error:  # noqa: BLE001 - as for a lock: only its type is known
             raise_if_from_outside(error)
-
-
-def _nested(code: CodeType) -> Iterator[CodeType]:
-    yield code
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _nested(constant)
 
 
 def _imported_by(
