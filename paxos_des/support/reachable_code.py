@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import cached_property, partial, partialmethod, singledispatchmethod
 from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import find_spec, resolve_name
+from itertools import chain
 from pathlib import Path
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
@@ -125,11 +126,12 @@ class ReachableCode:
     def _note_imports(self, code: CodeType, package: str | None) -> list[ModuleType]:
         """Return the loaded modules that some code imports, and note the user's other ones."""
         loaded = []
-        for name in _imported_by(code, package):
-            if module := sys.modules.get(name):
-                loaded.append(module)
-            elif self._is_users(name) and name not in self._unloaded:
-                self._unloaded.append(name)
+        for part in nested_code(code):
+            for name in chain.from_iterable(imports_in(part, package)):
+                if module := sys.modules.get(name):
+                    loaded.append(module)
+                elif self._is_users(name) and name not in self._unloaded:
+                    self._unloaded.append(name)
         return loaded
 
     def _is_sibling(self, one: object) -> bool:
@@ -210,19 +212,18 @@ def _helpers_in(classes: tuple[Any, ...]) -> set[tuple[type, str]]:
     return found
 
 
-def _imported_by(code: CodeType, package: str | None) -> list[str]:
-    """Return the full names of all that some code imports. Not all of them are modules."""
-    names: list[str] = []
-    for one in nested_code(code):
-        if dis.opmap["IMPORT_NAME"] not in one.co_code[::2]:  # `dis` is slow
-            continue
-        steps = [step for step in dis.get_instructions(one) if step.opname != "EXTENDED_ARG"]
-        for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
-            if step.opname == "IMPORT_NAME":
-                with suppress(ImportError):  # a relative import outside of a package
-                    module = resolve_name("." * level.argval + step.argval, package)
-                    names += (module, *(f"{module}.{name}" for name in members.argval or ()))
-    return names
+def imports_in(code: CodeType, package: str | None) -> list[list[str]]:
+    """Return the full names in each import statement: the module, then what is taken from it."""
+    if dis.opmap["IMPORT_NAME"] not in code.co_code[::2]:  # `dis` is slow
+        return []
+    imports = []
+    steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
+    for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
+        if step.opname == "IMPORT_NAME":
+            with suppress(ImportError):  # a relative import outside of a package
+                module = resolve_name("." * level.argval + step.argval, package)
+                imports.append([module, *(f"{module}.{name}" for name in members.argval or ())])
+    return imports
 
 
 def _read_module(name: str) -> CodeType | None:

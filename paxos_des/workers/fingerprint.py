@@ -4,7 +4,6 @@ Files alone do not say what runs: a script may set an attribute of a class from 
 an installed package may be replaced.
 """
 
-import dis
 import re
 import sys
 from collections.abc import Collection, Iterable, Iterator
@@ -13,7 +12,7 @@ from functools import partial
 from hashlib import sha256
 from importlib import import_module
 from importlib.machinery import EXTENSION_SUFFIXES
-from importlib.util import find_spec, resolve_name
+from importlib.util import find_spec
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
@@ -22,7 +21,7 @@ from paxos_des.errors import raise_if_from_outside
 from paxos_des.node.values.identity import written_members
 from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, versions_of
 from paxos_des.support.deferred_code import finish_lazy_imports
-from paxos_des.support.reachable_code import nested_code
+from paxos_des.support.reachable_code import imports_in, nested_code
 
 _IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
 _OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
@@ -180,16 +179,9 @@ def _imported_by(
     code: CodeType, package: str | None, hosted: Collection[str]
 ) -> Iterator[ModuleType]:
     """Import the modules that a function imports when it is called, and yield them."""
-    if dis.opmap["IMPORT_NAME"] not in code.co_code[::2] and "import_module" not in code.co_names:
-        return  # `dis` is slow
-    steps = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
     names: list[str] = []
-    for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
-        if step.opname == "IMPORT_NAME":
-            with suppress(ImportError):
-                name = resolve_name("." * level.argval + step.argval, package)
-                names += [name.partition(".")[0], name]
-                names += [f"{name}.{member}" for member in members.argval or ()]
+    for module, *members in imports_in(code, package):
+        names += [module.partition(".")[0], module, *members]
     if "import_module" in code.co_names:
         names += [one for one in code.co_consts if isinstance(one, str) and one in sys.modules]
     modules = []
