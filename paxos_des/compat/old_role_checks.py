@@ -18,8 +18,7 @@ from paxos_des.paxos.checks.acceptor_state import AcceptorStates, as_ballot
 from paxos_des.paxos.checks.ballots import Promises, ReportedVotes
 from paxos_des.paxos.checks.durability import Durability
 from paxos_des.paxos.checks.suite import CheckSuite
-from paxos_des.paxos.checks.vote_evidence import ToldVote, VoteEvidence
-from paxos_des.paxos.checks.votes import QuorumsBySlot, Votes
+from paxos_des.paxos.checks.vote_evidence import ToldVote
 from paxos_des.paxos.messages import Accept, Accepted, Promise
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Slot, Vote
@@ -87,14 +86,11 @@ class _Durability(Durability):
 class OldRolesSuite(CheckSuite):
     """The checks of such a run."""
 
+    states_type = _States
     _acceptors: _States
 
     def _make_shared(self, context: CheckContext) -> None:
-        self._acceptors = _States()
-        self._configurations = QuorumsBySlot(self._quorums, context.reconfiguration_lag)
-        self._watermark = LowWatermark(context.leaders, self._acceptors.floors)
-        self._evidence = VoteEvidence()
-        self.votes = Votes(self._configurations, self._watermark)
+        super()._make_shared(context)
         self._own = _OwnStorage(self._acceptors, self._watermark, context)
 
     def _make_acceptor_checks(self, context: CheckContext) -> list[Check]:

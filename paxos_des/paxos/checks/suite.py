@@ -34,6 +34,7 @@ class CheckSuite(Suite):
     _evidence: VoteEvidence
     _history: "BallotHistory | None" = None  # if a law is selected
     laws = LAWS
+    states_type = AcceptorStates
 
     def __init__(
         self,
@@ -49,7 +50,7 @@ class CheckSuite(Suite):
         super().__init__(context, Selection(names, protocol_checks, usual, keeps_evidence))
 
     def _make_shared(self, context: CheckContext) -> None:
-        self._acceptors = AcceptorStates()
+        self._acceptors = self.states_type()
         self._configurations = QuorumsBySlot(self._quorums, context.reconfiguration_lag)
         self._watermark = LowWatermark(context.leaders, self._acceptors.floors)
         self._evidence = VoteEvidence()
