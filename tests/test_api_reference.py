@@ -31,7 +31,7 @@ def test_every_name_of_a_front_door_has_one_entry() -> None:
 
 
 def test_every_entry_has_a_description() -> None:
-    description = re.compile(r"\n(?!It has `)[^-\s]")  # not a list of members
+    description = re.compile(r"\n(?!Members: |Other members: )[^-\s]")  # not a list of members
 
     assert [name for name, _, _, text in ENTRIES if not description.match(text)] == []
 
