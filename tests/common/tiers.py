@@ -7,9 +7,9 @@ number of its fast ones. A new test is therefore fast until `make tiers` has mea
 All of them together may use `TOTAL_S`. If they need more, every function's budget shrinks.
 """
 
-import time
 from collections import Counter, defaultdict
 from itertools import accumulate
+from time import perf_counter  # tests replace the one in `time`
 
 import pytest
 
@@ -41,7 +41,7 @@ def fast_cases(costs_s, budget_s):
 
 def now_s():
     """Return real time, because CPU time would miss the workers of a fork server."""
-    return time.perf_counter()
+    return perf_counter()
 
 
 class Tiers:
