@@ -65,6 +65,10 @@ class DrawnRun(Run):
             if len(self.overrides) > _INLINE_OVERRIDES_MAX and not is_trial():
                 with suppress(OSError, InputError):
                     schedule = self._save_schedule()
+            if schedule is not None:
+                schedule = (
+                    f"(  # to keep this example, copy the file into your project\n{schedule})"
+                )
             printer.text(self._code(schedule))
 
     def _save_schedule(self) -> str:

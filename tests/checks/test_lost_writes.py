@@ -158,3 +158,14 @@ def test_a_search_says_that_custom_operations_may_be_unchecked(kind):
     options = "--protocol", scenario(kind).protocol, "--set", "nodes=1", "--seeds", "0:1"
 
     assert ("lost writes, unless" in in_process("fuzz", *options)[1]) == (kind is Saves)
+
+
+class Deletes(Server):
+    @staticmethod
+    def operations(_random, _client, number):
+        return "delete", "x", number
+
+
+def test_a_conditional_write_may_skip_the_log_without_a_warning():
+    with warnings.catch_warnings(action="error"):
+        assert simulate(scenario(Deletes, params={"skips": 1})).ok

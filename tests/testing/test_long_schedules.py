@@ -11,7 +11,7 @@ from hypothesis.vendor.pretty import pretty
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import Failure
 from paxos_des.testing import assert_safe, runs
-from paxos_des.testing.strategies import DrawnRun
+from paxos_des.testing.drawn_run import DrawnRun
 
 
 def run_of(code):
@@ -25,8 +25,10 @@ def test_the_code_of_a_long_schedule_is_one_line_that_reproduces_the_run(is_shru
     run = DrawnRun(failure.scenario, None, failure.schedule, "digest", (failure.check,), None)
     run._failure = failure if is_shrunk else None
 
-    (code,) = pretty(run).splitlines()
+    code = pretty(run)
 
+    assert code.count("\n") == 1
+    assert "copy the file" in code
     assert run_of(code).digest == run.digest
 
 
@@ -37,7 +39,7 @@ class Hasty(Node):
 
 
 def test_a_failing_test_names_its_failure_file(monkeypatch):
-    monkeypatch.setattr("paxos_des.testing.strategies._INLINE_OVERRIDES_MAX", 0)
+    monkeypatch.setattr("paxos_des.testing.drawn_run._INLINE_OVERRIDES_MAX", 0)
 
     @settings(database=None)
     @given(runs(Scenario(protocol=Hasty, nodes=1, requests=0)))
@@ -46,7 +48,8 @@ def test_a_failing_test_names_its_failure_file(monkeypatch):
 
     with pytest.raises(AssertionError) as caught:
         check()
-    code = "\n".join(caught.value.__notes__).partition("run=")[2].splitlines()[0].rstrip(",")
+    lines = "\n".join(caught.value.__notes__).partition("run=")[2].splitlines()
+    code = "\n".join(lines[:2]).rstrip(",")
 
     assert Path(code.partition("Failure.load('")[2].partition("'")[0]).name in str(caught.value)
     assert run_of(code).digest == caught.value.run.digest

@@ -1,6 +1,7 @@
 """Follows the offending value through the promises and votes that a custom Paxos reports."""
 
 from collections.abc import Iterator
+from itertools import pairwise
 from math import inf
 from typing import NamedTuple
 
@@ -79,6 +80,19 @@ def missing_quorum(story: Story, learned: Entry) -> Trail | None:
     sentence = f"{call.node} learned {value} without a quorum: {why}."
     voting = filter(None, map(story.recorder.owner, votes.values()))
     return Trail(sentence, [call, *voting], list(votes.values()))
+
+
+def unfilled_gap(story: Story) -> Trail | None:
+    """Return the first slot between two learned ones that no node ever learned."""
+    learned = {
+        one["slot"] for one in story.entries if one["event"] == "learn" and type(one["slot"]) is int
+    }
+    for before, after in pairwise(sorted(learned)):
+        if before + 1 < after:
+            return Trail(
+                f"Slot {after} was learned, but no node learned slot {before + 1}.", [], []
+            )
+    return None
 
 
 def _reports(story: Story, kind: str, slots: tuple[object, ...], end: int) -> Iterator[Entry]:

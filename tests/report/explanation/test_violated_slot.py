@@ -212,6 +212,12 @@ def test_two_chosen_values_both_have_a_quorum():
     assert "without a quorum" not in str(assert_explained(run))
 
 
+def test_votes_for_a_batch_are_not_held_against_its_commands():
+    script = [(ALL, VoteCast(0, 1, ("x", "y"))), ((0,), (0, "x")), ((1,), (0, "y"))]
+
+    assert "without a quorum" not in str(assert_explained(scripted_run(script, ["safety"])))
+
+
 class Busy(Node):
     def run(self):
         self.jobs = simpy.Store(self.env)

@@ -1,8 +1,12 @@
 """The search leaves gaps in the log, however a leader makes its proposals."""
 
+import re
+import shlex
+
 import pytest
 from hypothesis import Phase, given, seed, settings
 from search.fuzzing.strategies.gapped_logs import Acceptor, Leader, Server
+from shell import in_process
 from sizes import sized
 
 from paxos_des import simulate
@@ -53,6 +57,18 @@ def test_an_unfilled_gap_is_stuck_in_a_script_that_the_fix_passes(shape):
     assert simulate(attempt.scenario, seed=number).verdicts["liveness"] == "violated"
     fixed = attempt.scenario.replace(params=scenario_of(shape).params)
     assert simulate(fixed, seed=number).verdict == "ok"
+
+
+def test_a_stuck_search_and_its_counterexample_point_at_the_gap():
+    scenario = scenario_of("queued", "skips")
+    options = "--set=params.bug=skips", "--set=params.reports=true", "--seeds=40", "--jobs=1"
+
+    printed = in_process("fuzz", "--protocol", scenario.protocol, *options)[1]
+    command = shlex.split(re.search(r"paxos-des (fuzz lasting .*) --out", printed)[1])
+
+    assert "gap in the log" in " ".join(printed.split())
+    assert "nodes_needed" not in printed
+    assert "but no node learned slot" in in_process(*command, "--no-shrink", "--jobs=1")[1]
 
 
 def test_hypothesis_reaches_the_code_that_fills_a_gap():
