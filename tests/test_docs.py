@@ -80,7 +80,7 @@ def test_the_python_reference_has_every_name_that_released_docs_import() -> None
     assert missing == {"main", "pytest_addoption", "mutants"}
     for owner, member in re.findall(r"^paxos_des\S*:(\w+)\.([a-z]\w*)$", released, re.MULTILINE):
         section = page.split(f"### {owner}\n")[1].split("\n##")[0]
-        is_listed = re.search(rf"- `{member}|\nSee `help\({owner}\)` for .*`{member}`", section)
+        is_listed = re.search(rf"- `{member}|\n(Other m|M)embers: .*`{member}`", section)
         assert owner == "Scenario" or is_listed, (owner, member)
 
 
