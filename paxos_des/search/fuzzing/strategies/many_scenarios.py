@@ -114,10 +114,6 @@ class DrawnScenarios(Strategy):
         self._seeds_in_round = self._seeds_left = self._events_left = 0
         self._events_owed = 0  # by which runs with a script are behind the others
 
-    def skip(self, seeds: int) -> None:
-        # The round will end in the middle of a turn, for which no script makes up.
-        self._seeds_in_round, self._events_owed = seeds, TURN_EVENTS // 2
-
     def attempt(self, seed: int) -> Attempt:
         self._seeds_in_round += 1
         is_turn_over = self._seeds_left <= 0 or self._events_left <= 0
