@@ -53,7 +53,8 @@ def test_a_failure_is_printed_before_its_page_and_before_further_seeds(monkeypat
     assert SUMMARY in at_pages[0]
     assert SUMMARY in at_seeds[1]
     assert printed.splitlines()[0].endswith("violated")
-    assert str(next(tmp_path.glob("*.html"))) in printed
+    assert str(next(tmp_path.glob("*.html")).with_suffix(".json")) in printed
+    assert "open the .html file of the same name" in printed
 
 
 def test_shrink_prints_its_result_before_it_writes_the_page(monkeypatch, tmp_path):
