@@ -127,7 +127,7 @@ def test_a_saved_bug_reproduces_until_it_is_fixed(release, name, tmp_path, monke
     from shell import in_process  # noqa: PLC0415
 
     if (release, name) == ("a1c57829", "sticky"):
-        pytest.skip("0.9 has no client_routing")
+        pytest.skip("0.9 has no client_routing")  # so it cannot run this case
     source, bug, fix = PROTOCOLS[name]
 
     def write(code, comment=""):

@@ -68,7 +68,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     crashing
         A pattern for the nodes that may crash, such as `acceptor-*`.
     checks
-        Names of the checks to run. "safety" selects all but those of promises and votes.
+        Names of the checks to run. "safety" skips the rules for promises and votes.
     full
         Disable state-space reductions. The verdict is the same.
     max_seconds, max_memory_mib
