@@ -13,6 +13,7 @@ from types import CellType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from paxos_des.hosting.callers import is_foreign
+from paxos_des.node.values.classes import FactsByClass
 
 
 class Alias(NamedTuple):
@@ -78,21 +79,11 @@ def _referrers(objects: list[Any]) -> list[Any]:
     return found
 
 
-class _Answers(dict[type, object]):
-    """Asks once about each class. A lookup is faster than a call of `functools.cache`."""
-
-    def __init__(self, ask: Callable[[type], object]) -> None:
-        self._ask = ask
-
-    def __missing__(self, kind: type) -> object:
-        return self.setdefault(kind, self._ask(kind))
-
-
 def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[Any]:
     """Select objects by their classes. There can be a million. It empties the list, for the same
     reason as `aliases_of`.
     """
-    found = list(compress(objects, map(_Answers(is_wanted).__getitem__, map(type, objects))))
+    found = list(compress(objects, map(FactsByClass(is_wanted).__getitem__, map(type, objects))))
     objects.clear()
     return found
 

@@ -7,12 +7,14 @@ from dataclasses import fields, is_dataclass
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import lru_cache
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 from uuid import UUID
 
 import msgspec
 
 from paxos_des.names import is_of_package as is_of_package  # noqa: PLC0414 - it was released here
+
+Fact = TypeVar("Fact")
 
 SIMPLE = frozenset((type(None), bool, int, float, str, bytes))
 SCALARS = SIMPLE | {Decimal, UUID, date, datetime, time, timedelta}
@@ -36,17 +38,21 @@ def fields_of(kind: Any) -> tuple[tuple[str, ...] | None, bool]:
     return None, False
 
 
-class FunctionsByClass(dict[Any, Callable[[Any], Any]]):
+class FactsByClass(dict[Any, Fact]):
+    """Asks once about each class. A lookup is faster than a call of `functools.cache`."""
+
+    def __init__(self, ask: Callable[[type], Fact]) -> None:
+        self._ask = ask
+
+    def __missing__(self, kind: type) -> Fact:
+        return self.setdefault(kind, self._ask(kind))
+
+
+class FunctionsByClass(FactsByClass[Callable[[Any], Any]]):
     """Each function is made when it is first needed, as `dataclass` makes methods: a loop over the
     fields would take four times as long. `write` returns its expression for `it`, which may use the
     `known` names.
     """
 
     def __init__(self, write: Callable[[Any], str], **known: object) -> None:
-        super().__init__()
-        self._write = write
-        self._known = known
-
-    def __missing__(self, kind: type) -> Callable[[Any], Any]:
-        self[kind] = eval(f"lambda it: {self._write(kind)}", self._known)  # noqa: S307 - names of fields
-        return self[kind]
+        super().__init__(lambda kind: eval(f"lambda it: {write(kind)}", known))  # noqa: S307 - names of fields

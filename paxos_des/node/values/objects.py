@@ -21,7 +21,7 @@ from simpy import Environment, Event
 from simpy.resources.base import BaseResource
 
 from paxos_des.names import is_of_package
-from paxos_des.node.values.classes import SCALARS, fields_of
+from paxos_des.node.values.classes import SCALARS, FactsByClass, fields_of
 
 CONTAINERS = (OrderedDict, dict, list, set, deque)
 IMMUTABLE_BASES = (tuple, frozenset, str, int, float, bytes)
@@ -147,13 +147,7 @@ def _has_generated_init(kind: Any) -> bool:
     return is_dataclass(kind) and code is not None and code.co_qualname.startswith("__create_fn__.")
 
 
-class _Layouts(dict[type, Layout]):
-    def __missing__(self, kind: type) -> Layout:
-        layout = self[kind] = Layout(kind)
-        return layout
-
-
-LAYOUTS = _Layouts()
+LAYOUTS = FactsByClass(Layout)
 
 
 def undeclared_attributes(value: object) -> dict[str, Any]:
