@@ -3,7 +3,6 @@
 # ruff: noqa: ANN401 - they stand for any function
 
 import builtins
-import os
 import re
 import sys
 import time
@@ -16,6 +15,7 @@ from paxos_des.hosting.aliases import Alias, aliases_of
 from paxos_des.hosting.class_switches import class_switch
 from paxos_des.hosting.gaps import do_nothing, gap_function, is_import_restricted
 from paxos_des.hosting.isolation.known_calls import unknown_functions
+from paxos_des.hosting.isolation.process_settings import access_to
 from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS
 from paxos_des.hosting.isolation.refused_methods import guard_methods
 from paxos_des.hosting.life import RUNNING
@@ -35,6 +35,7 @@ _OPENING_CODE = ("tokenize", "_builtin_open"), ("_io", "open")
 """With these, Python itself reads source files. They stay real."""
 _OF_TERMINAL = re.compile(r"readline\.(set_\w+|get_completer|parse_and_bind|add_history)")
 """These have no effect, as nobody types. Importing their module would change the terminal."""
+_get_zone, _set_zone = access_to(("environ", "TZ"))
 
 
 class _Switch:
@@ -77,12 +78,6 @@ def names_of(module: str, wanted: Iterable[str]) -> dict[str, Any]:
     for name in vars(builtins).keys() & wanted:
         names.setdefault(name, vars(builtins)[name])
     return names
-
-
-def _set_zone(zone: str | None) -> None:
-    os.environ.pop("TZ", None)
-    os.environ.update({} if zone is None else {"TZ": zone})
-    time.tzset()
 
 
 class Functions:
@@ -176,7 +171,7 @@ class Functions:
         METHODS.replace()
         # `datetime` and `mktime` get the time zone from the C library.
         if (time.timezone or time.daylight) and hasattr(time, "tzset"):
-            self._own_zone = [os.environ.get("TZ")]
+            self._own_zone = [_get_zone()]
             _set_zone("UTC")
         self._is_replaced = True
 
