@@ -39,6 +39,7 @@ class Hosting(ProgramHooks):
 
     folders = ("hosting",)
     is_program = staticmethod(is_program)
+    whole_run = staticmethod(whole_run)
     doubts_about_classes = staticmethod(doubts.doubts_about_classes)
     doubts_about_fault = staticmethod(doubts.doubts_about_fault)
     has_connections = staticmethod(doubts.has_connections)
@@ -71,9 +72,6 @@ class Hosting(ProgramHooks):
             state.disks[name].repeats_power_loss = True
         if scenario.has_disks and cluster.protocol.declared.has_programs:
             state.fsync_us = range_of(scenario.fsync).start
-
-    def whole_run(self, stop: Callable[[], object]) -> AbstractContextManager[None]:
-        return whole_run(stop)
 
     def part_of_run(
         self, cluster: Cluster, stop: Callable[[], object]
