@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from multiprocessing import parent_process, resource_tracker
-from multiprocessing.connection import wait
 
 
 @contextmanager
@@ -72,5 +71,5 @@ def _end_with_parent() -> None:
     """Wait for the parent process to end, even if it is killed, and then end this one at once."""
     parent = parent_process()
     assert parent is not None, "this process has no parent"
-    wait([parent.sentinel])
+    parent.join()
     os._exit(1)
