@@ -8,6 +8,7 @@ Besides general scenarios, there are short ones designed to cause competing ball
 a snapshot, or a failover.
 """
 
+from functools import partial
 from typing import Any
 
 from paxos_des.names import acceptor_name
@@ -131,18 +132,9 @@ def _duels(fixed: Keys, unit_us: int) -> Aspect:
     }  # fmt: skip
     sizes = _acceptors(fixed, change_every_us=1).options
     small = {**duel, **sizes[0]}
-    crashes = {
-        "kinds": ["crash"],
-        "every": duration(max(1_000, unit_us / 2)),
-        "lasts": [duration(unit_us / 10), duration(unit_us / 2)],
-        "until": duration(16 * unit_us),
-        "bounded": "no",
-    }
-    losing = {
-        **crashes,
-        "kinds": ["crash", "fsync-fails", "corrupt"],
-        "lasts": [duration(unit_us / 10), duration(unit_us)],
-    }
+    frequent = partial(_nemesis, unit_us=unit_us, every=0.5, until=16)
+    crashes = {**frequent(["crash"], longest=0.5), "bounded": "no"}
+    losing = {**frequent(["crash", "fsync-fails", "corrupt"], longest=1), "bounded": "no"}
     return Aspect([
         *[{}] * 4,
         duel,
@@ -197,7 +189,7 @@ def _short_runs(fixed: Keys, unit_us: int) -> list[Keys]:
     return found
 
 
-def _nemesis(kinds: list[str], unit_us: int, *, every: int, longest: int, until: int) -> Keys:
+def _nemesis(kinds: list[str], unit_us: int, *, every: float, longest: float, until: int) -> Keys:
     """Return a nemesis whose times are so many typical delays."""
     return {
         "kinds": kinds,
