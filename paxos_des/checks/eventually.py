@@ -5,18 +5,15 @@ function itself needs the nodes, and is called by `cluster.eventually_watch`.
 from collections.abc import Callable
 from typing import Any
 
-from paxos_des.checks.check import Check, Observers, Verdict
+from paxos_des.checks.check import FAULT_EVENTS, Check, Observers, Verdict
 from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.checks.liveness import describe_outside
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
-    CONTINUES,
     OUTSIDE_CORE,
-    STOPS,
     CompleteEvent,
     ErrorEvent,
     InvokeEvent,
-    NemesisEvent,
     RecoveredEvent,
     RecoveringEvent,
     SendEvent,
@@ -25,15 +22,7 @@ from paxos_des.sim.events import (
     stall_end_us,
 )
 
-NEW_DEADLINE = (
-    *STOPS,
-    *CONTINUES,
-    NemesisEvent,
-    InvokeEvent,
-    CompleteEvent,
-    RecoveringEvent,
-    RecoveredEvent,
-)
+NEW_DEADLINE = (*FAULT_EVENTS, InvokeEvent, CompleteEvent, RecoveringEvent, RecoveredEvent)
 """The events at which the deadline begins again. A request does, as its answer comes later."""
 
 

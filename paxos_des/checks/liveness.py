@@ -8,7 +8,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
-from paxos_des.checks.check import Check, CheckContext, Observers, Verdict, VoterSet
+from paxos_des.checks.check import FAULT_EVENTS, Check, CheckContext, Observers, Verdict, VoterSet
 from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.checks.obstacles import CUT_OFF, Obstacles, Stall
 from paxos_des.checks.values import describe_value
@@ -18,16 +18,13 @@ from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEven
 from paxos_des.node.runtime.messages import Reply, Request
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
-    CONTINUES,
     NEMESIS_STOPS,
     OUTSIDE_CORE,
     STALL,
     STEP,
-    STOPS,
     CompleteEvent,
     InvokeEvent,
     LearnEvent,
-    NemesisEvent,
     PrimaryEvent,
     RecoveredEvent,
     RecoverEvent,
@@ -185,9 +182,6 @@ class WaitGraph:
         return f"{said}." if said else ""
 
 
-_FAULTS = (*STOPS, *CONTINUES, NemesisEvent)
-
-
 class _Missed(NamedTuple):
     """A missed deadline, with the message and the evidence for it."""
 
@@ -292,7 +286,7 @@ class Liveness(Check):
             observers[Reply] = self._on_reply
         for kind, update in self._waiting.updates().items():
             observers[kind] = partial(self._on_other, update)
-        return observers | dict.fromkeys(_FAULTS, self._on_fault)
+        return observers | dict.fromkeys(FAULT_EVENTS, self._on_fault)
 
     @property
     def verdict(self) -> Verdict:

@@ -9,20 +9,12 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from paxos_des.checks.check import CheckContext
+from paxos_des.checks.check import FAULT_EVENTS, CheckContext
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Command
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.sim.describe import format_duration
-from paxos_des.sim.events import (
-    CONTINUES,
-    STOPS,
-    CompleteEvent,
-    DropEvent,
-    NemesisEvent,
-    SendEvent,
-    TraceEvent,
-)
+from paxos_des.sim.events import CompleteEvent, DropEvent, NemesisEvent, SendEvent, TraceEvent
 
 if TYPE_CHECKING:
     from paxos_des.checks.liveness import LearnedPrefix, WaitGraph
@@ -73,8 +65,7 @@ class Obstacles:
         self._ignored_us = -1  # when a client last gave up a request that was not lost
 
     def observers(self) -> dict[type, Callable[[Any], None]]:
-        found: dict[type, Callable[[Any], None]]
-        found = dict.fromkeys((*STOPS, *CONTINUES, NemesisEvent), self._on_fault)
+        found: dict[type, Callable[[Any], None]] = dict.fromkeys(FAULT_EVENTS, self._on_fault)
         it = self._settings
         wait_us = 2 * max(it["request_timeout_us"], it["request_timeout_max_us"])
         round_us = wait_us * (1 + it["retry_jitter"]) * len(it["names_asked"])
