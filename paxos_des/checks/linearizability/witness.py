@@ -20,13 +20,11 @@ from paxos_des.checks.linearizability.models import (
     changes_nothing,
     parse_operation,
 )
-from paxos_des.names import NodeId
+from paxos_des.checks.replicas import CommandId
 from paxos_des.node.runtime.commands import commands_in
 from paxos_des.node.runtime.events import ApplyEvent
 from paxos_des.node.values import same_value
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
-
-_CommandId = tuple[NodeId, int]
 
 
 @dataclass(slots=True)
@@ -48,8 +46,8 @@ class LinearizationWitness:
         self.holds = not callable(model)  # replicas execute only our own models
         self._model = model
         self._states: dict[str, Any] = defaultdict(tuple if model == "list" else lambda: None)
-        self._open: dict[_CommandId, _Open] = {}
-        self._reads: dict[str, dict[_CommandId, _Open]] = defaultdict(dict)
+        self._open: dict[CommandId, _Open] = {}
+        self._reads: dict[str, dict[CommandId, _Open]] = defaultdict(dict)
         # The changes that a replica has applied, and that have not taken their places.
         self._applied = deque[_Open]()
         self._next_slot = 0
@@ -92,7 +90,7 @@ class LinearizationWitness:
         del self._open[command_id]
         self._reads[it.key].pop(command_id, None)
 
-    def on_given_up(self, command_id: _CommandId) -> None:
+    def on_given_up(self, command_id: CommandId) -> None:
         """Let an operation take its place now if a replica has applied it, and else never."""
         it = self._open.pop(command_id, None)
         if it is not None:
