@@ -8,6 +8,7 @@ from paxos_des.node.runtime.commands import Slot
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.node.values.equality import value_key
 from paxos_des.report.charts.operations_chart import chart_of_violation
+from paxos_des.report.differences import common_length
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
 from paxos_des.report.explanation.step_words import WHOLE
 from paxos_des.report.explanation.watching import judged_us
@@ -144,13 +145,6 @@ def _distinct_texts(values: Sequence[object]) -> list[str]:
     whole = [describe_data(value, WHOLE) for value in values]
     for index, text in enumerate(whole):
         others = whole[:index] + whole[index + 1 :]
-        start = max(_shared_length(text, other) for other in others) - _CONTEXT
+        start = max(common_length(text, other) for other in others) - _CONTEXT
         texts[index] = truncate(f"…{text[start:]}" if start > 0 else text, DATA_MAX)
     return texts
-
-
-def _shared_length(first: str, second: str) -> int:
-    for index, (one, other) in enumerate(zip(first, second, strict=False)):
-        if one != other:
-            return index
-    return min(len(first), len(second))
