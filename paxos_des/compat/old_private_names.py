@@ -48,9 +48,7 @@ def add_old_names() -> None:
             setattr(owner, name, function)
             setattr(owner, mangled(owner, name), _Overridable(name, function))
         for name, types in _ATTRIBUTES[owner].items():
-            alias = PrivateAlias(*types)
-            alias.__set_name__(owner, name)
-            setattr(owner, name, alias)
+            setattr(owner, name, PrivateAlias(owner, name, types))
 
 
 def ignored_methods(leader: Leader) -> Iterator[str]:
@@ -93,10 +91,8 @@ class PrivateAlias:
     or by assigning a value that has none of the given types.
     """
 
-    def __init__(self, *types: type) -> None:
+    def __init__(self, owner: type, name: str, types: tuple[type, ...]) -> None:
         self._types = types
-
-    def __set_name__(self, owner: type, name: str) -> None:
         self._name, self._mangled = name, mangled(owner, name)
 
     def __get__(self, part: object, _: object = None) -> Any:  # noqa: ANN401 - a variant's value
