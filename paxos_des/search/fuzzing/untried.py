@@ -47,6 +47,7 @@ from paxos_des.search.fuzzing.strategies.many_scenarios import (
 )
 from paxos_des.search.fuzzing.variation import long_faults
 from paxos_des.sim.fault_kinds import RULES
+from paxos_des.sim.link_words import join_names
 
 ENOUGH_SCHEDULES = 200
 """More seeds are unlikely to bring a situation that so many have not had."""
@@ -122,7 +123,7 @@ class Untried:
         if self._is_drawn:
             if elsewhere:
                 advice = _advice_for_drawn(_keys_in_the_way(elsewhere, scenario), schedules)
-                yield f"{_listed(elsewhere)}: none occurred{advice}"
+                yield f"{join_names(elsewhere)}: none occurred{advice}"
             return
         lacks_only_faults = lacks_lasting_faults(scenario) and _is_judged(scenario, self._strategy)
         if LASTING_FAULTS in self._ruled_out and lacks_only_faults:
@@ -132,15 +133,15 @@ class Untried:
         elif not self._is_default:  # which has long faults, too
             yield from untried_long_faults(scenario, self._strategy)
         if elsewhere:
-            yield f"{_listed(elsewhere)}: {self._how_to_try(elsewhere)}"
+            yield f"{join_names(elsewhere)}: {self._how_to_try(elsewhere)}"
         if unlucky := [one for one in self._missing if one not in self._ruled_out]:
             advice = ". More seeds may trigger some" if schedules < ENOUGH_SCHEDULES else ""
-            yield f"{_listed(unlucky)}: none occurred{advice}"
+            yield f"{join_names(unlucky)}: none occurred{advice}"
 
     def _how_to_try(self, situations: list[str]) -> str:
         if self._is_default:
             keys = _keys_in_the_way(situations, self._scenario)
-            advice = f". Fuzz without setting {_listed(keys)}" if keys else ""
+            advice = f". Fuzz without setting {join_names(keys)}" if keys else ""
             return f"your settings rule this out{advice}"
         advice = (
             "this search generates none. Fuzz again without naming a scenario, a setting or a "
@@ -160,7 +161,7 @@ def _advice_for_drawn(keys: list[str], schedules: int) -> str:
         return ". More seeds may trigger some" if is_short else ""
     cause = "too few seeds or a setting" if is_short else "probably a setting"
     condition = "If more seeds trigger none" if is_short else "To find out"
-    return f". The cause is {cause}. {condition}, fuzz without setting {_listed(keys)}"
+    return f". The cause is {cause}. {condition}, fuzz without setting {join_names(keys)}"
 
 
 def _ruled_out(
@@ -261,10 +262,6 @@ def options_for_deadline(scenario: Scenario, strategy: str) -> str | None:
         return None
     options = f"--set liveness_deadline={deadline} --set horizon={horizon}"
     return options if _is_judged(judged, strategy) else None
-
-
-def _listed(names: list[str]) -> str:
-    return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
 
 
 def _how_to_add_lasting_faults(scenario: Scenario) -> str:
