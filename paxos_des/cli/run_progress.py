@@ -1,12 +1,12 @@
 """Tells how far a long run is, and warns of the memory that it takes."""
 
-import sys
 import time
 
 from paxos_des.cli.console import TELL_EVERY_S, Progress
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import InvokeEvent
+from paxos_des.support.peak_memory import peak_memory_bytes
 
 QUIET_S = 5.0
 """A shorter run shows nothing."""
@@ -42,19 +42,9 @@ class RunProgress:
             f"{cluster.trace.events:,} events, {format_duration(cluster.env.now)} of at most "
             f"{format_duration(cluster.scenario.horizon_us)} simulated"
         )
-        if (used := _peak_memory_bytes()) >= self._warn_at_bytes:
+        if (used := peak_memory_bytes()) >= self._warn_at_bytes:
             self._warn_at_bytes = 2 * used
             self._tell(
                 f"warning: the run has taken {used / 1e9:.1f} GB of memory so far; to "
                 "reduce that, use fewer requests or a shorter horizon"
             )
-
-
-def _peak_memory_bytes() -> int:
-    """Return 0 if the system does not say."""
-    try:
-        import resource  # noqa: PLC0415 - Windows does not have it
-    except ImportError:
-        return 0
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    return peak if sys.platform == "darwin" else peak * 1024

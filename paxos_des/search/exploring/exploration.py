@@ -37,6 +37,7 @@ from paxos_des.search.exploring.scope import (
     warn_of_cut_start,
     warn_of_ignored_faults,
 )
+from paxos_des.support.peak_memory import peak_memory_bytes
 
 TICKS_PER_LOOK = 500
 
@@ -120,15 +121,7 @@ class _Limits:
         if time.process_time() - self._began_s > self._seconds:
             limit = f"{self._seconds:g} CPU-seconds (--max-seconds)"
             raise SearchLimitError(limit)
-        if _peak_mib() > self._memory_mib:
+        used_bytes = peak_memory_bytes() or sys.getallocatedblocks() * 100  # an estimate on Windows
+        if used_bytes / 2**20 > self._memory_mib:
             limit = f"{self._memory_mib:,} MiB (--max-memory)"
             raise SearchLimitError(limit)
-
-
-def _peak_mib() -> float:
-    try:
-        import resource  # noqa: PLC0415 - Windows has none
-    except ImportError:
-        return sys.getallocatedblocks() * 100 / 2**20  # an estimate
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    return peak / (2**20 if sys.platform == "darwin" else 2**10)
