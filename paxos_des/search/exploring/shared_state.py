@@ -30,6 +30,7 @@ from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.node.values.identity import written_members
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.exploring.probe import place_in_class
+from paxos_des.support.reachable_code import nested_code
 from paxos_des.workers.shipment import fingerprint_of
 
 _WITHOUT_STATE = (
@@ -233,12 +234,10 @@ def _held_by(one: Any) -> list[Any]:
 
 
 def _global_names(code: CodeType) -> Iterator[str]:
-    for step in dis.get_instructions(code):
-        if step.opname.endswith(("_GLOBAL", "LOAD_NAME")):
-            yield step.argval
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _global_names(constant)
+    for nested in nested_code(code):
+        for step in dis.get_instructions(nested):
+            if step.opname.endswith(("_GLOBAL", "LOAD_NAME")):
+                yield step.argval
 
 
 def _cached_calls(function: Any) -> Iterator[tuple[list[Any], dict[str, Any]]]:
