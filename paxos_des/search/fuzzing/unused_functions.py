@@ -29,27 +29,23 @@ class FirstCalls:
     """Knows which of some functions have not been called."""
 
     def __init__(self, functions: Iterable[FunctionType]) -> None:
-        self._uncalled = dict.fromkeys(functions)
-
-    @property
-    def uncalled(self) -> Collection[FunctionType]:
-        return self._uncalled.keys()
+        self.uncalled = dict.fromkeys(functions)
 
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Notice the calls in this context. After it, all functions are as they were."""
-        codes = {function: function.__code__ for function in self._uncalled}
+        codes = {function: function.__code__ for function in self.uncalled}
         try:
             for function, code in codes.items():
                 function.__code__ = _stub_for(code, partial(self._on_call, function, code))
             yield
         finally:
-            for function in self._uncalled:
+            for function in self.uncalled:
                 function.__code__ = codes[function]
 
     def _on_call(self, function: FunctionType, code: CodeType) -> FunctionType:
         function.__code__ = code  # it may be the stub of an outer context
-        self._uncalled.pop(function, None)
+        self.uncalled.pop(function, None)
         return function
 
 
