@@ -233,8 +233,7 @@ def _simpler_options(fault: Fault) -> Iterator[Fault]:
         yield replace(fault, ways="one")
         if len(fault.nodes) > 1:
             yield replace(fault, ways="one", nodes=fault.nodes[::-1])
-    if fault.count > _TIMES_MIN:
-        yield from (replace(fault, count=times) for times in range(_TIMES_MIN, fault.count))
+    yield from (replace(fault, count=times) for times in range(_TIMES_MIN, fault.count))
     if fault.records_back > 1:
         yield replace(fault, records_back=1)
     if fault.draw:

@@ -32,7 +32,6 @@ from typing import Any
 import msgspec
 
 from paxos_des.checks.check import NoErrors
-from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
@@ -290,7 +289,7 @@ def _label(override: Choice) -> str:
     about = what.get("type", what.get("name", ""))
     if key.kind in ("nemesis", "fault"):
         about = ""
-        if override.answer != NOTHING and str(override.answer).startswith("{"):
+        if str(override.answer).startswith("{"):
             about = " ".join(sorted(msgspec.json.decode(str(override.answer))))
     return " ".join((key.kind, *(name.partition("-")[0] for name in key.place), str(about)))
 
