@@ -41,8 +41,8 @@ class RoundTrips:
     """The ways for which a file has several times, each with the error for using it."""
 
     def between(self, cities: frozenset[str]) -> "RoundTrips":
-        """Return the part that these cities use, in their spelling. All of them must be known."""
-        known = {city: self.all.find(city) or city for city in sorted(cities)}
+        """Return the part that these cities use, in their spelling. Unknown ones are omitted."""
+        known = {city: name for city in sorted(cities) if (name := self.all.find(city))}
         used = tuple(
             (source, target, delay_us)
             for source, target in product(known, repeat=2)

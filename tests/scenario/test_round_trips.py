@@ -2,6 +2,7 @@
 
 import json
 import re
+from itertools import permutations, product
 from pathlib import Path
 
 import pytest
@@ -221,6 +222,21 @@ def test_another_quantity_is_not_taken_for_times(heading, tmp_path):
     path = written(tmp_path, f"from,to,{heading}\nRome,Oslo,20\n")
     with pytest.raises(ScenarioError, match="one column with times"):
         Scenario(latency_matrix=str(path), regions=CITIES)
+
+
+def test_keys_whose_validation_reads_the_delays_do_not_change_them():
+    one_way_ms = {"Rome": 30, "Oslo": 40, "Lima": 50}  # to any city, including itself
+    table = {city: dict.fromkeys(one_way_ms, f"{2 * ms}ms") for city, ms in one_way_ms.items()}
+    keys = {"latency_matrix": table, "failed_acceptors": 1, "failed_order": "farthest"}
+    first = Scenario(**keys, regions={"*": "Rome"}, liveness_deadline="10s")
+
+    for (home, away), spell in product(permutations(table, 2), (str, str.lower)):
+        regions = {"*": spell(home), "acceptor-1": spell(away)}
+        moved = first.replace(regions=regions, intra_region_delay="2ms")
+
+        assert delay(moved, "leader-0", "acceptor-1") == Constant(1000 * one_way_ms[home])
+        assert delay(moved, "leader-0", "acceptor-0") == Constant(2000)
+        assert list(moved.failed_names) == ["acceptor-1"]
 
 
 def test_a_delay_that_equals_the_default_wins_over_the_diagonal_of_a_table():
