@@ -194,7 +194,7 @@ def test_simpler_faults_make_a_scenario_smaller() -> None:
 
 def test_every_number_without_a_pass_of_its_own_is_changed() -> None:
     assert {"window", "retransmit_timeout_us", "max_slots"} <= set(numeric_keys(DUEL))
-    assert not {"acceptors", "requests", "liveness_deadline_us"} & set(numeric_keys(DUEL))
+    assert not {"acceptors", "requests", "liveness_deadline_us", "rules"} & set(numeric_keys(DUEL))
     for key in numeric_keys(DUEL):
         numbers = [getattr(scenario, key) for scenario in other_numbers(DUEL, key)]
 
