@@ -125,10 +125,13 @@ def save_bug(name):
 def test_a_saved_bug_reproduces_until_it_is_fixed(release, name, tmp_path, monkeypatch):
     from checkouts import call_in  # noqa: PLC0415 - a release runs this file, too
     from shell import in_process  # noqa: PLC0415
+    from sizes import sized  # noqa: PLC0415
 
     if (release, name) == ("a1c57829", "sticky"):
         pytest.skip("0.9 has no client_routing")  # so it cannot run this case
     source, bug, fix = PROTOCOLS[name]
+    if (release, name) == ("a1c57829", "chain"):  # as in 0.10, each block doubles the time
+        source = source.replace("range(10)", f"range({sized(ci=5, full=10)})")
 
     def write(code, comment=""):
         (tmp_path / "p.py").write_text(comment + HEADER + source.replace("BUG", code))
