@@ -11,7 +11,8 @@ unexport PYTHONDONTWRITEBYTECODE
 # Only wheels are installed. The exceptions have none, and are pure Python.
 # To compile a package that has no wheel for your Python, add WHEELS= to the command.
 WHEELS ?= --only-binary :all: --no-binary paxos,pysyncobj,raftos
-INSTALL = -m pip install --quiet --disable-pip-version-check $(WHEELS)
+# Most installed modules are never imported, so pip compiles none.
+INSTALL = -m pip install --no-compile --quiet --disable-pip-version-check $(WHEELS)
 # It prints a dot every two seconds, until the rest of its line has ended.
 DOTS = (while sleep 2; do printf .; done) & trap "kill $$!; echo" EXIT; trap 'exit 130' INT TERM;
 PIP = $(DOTS) $(BIN)/python $(INSTALL) -c constraints.txt
@@ -27,8 +28,25 @@ COSTS := --durations 10
 WITH_RELEASES := tests/releases tests/laws/test_blame.py
 # The tests of a file share their pages.
 IN_BROWSER := --dist loadfile tests/browser
-WITH_WORKERS := tests/workers tests/cli/test_fuzz.py tests/cli/test_sweep.py tests/sweep/test_sweep.py \
-  tests/search/fuzzing/test_fuzz.py tests/search/fuzzing/test_journal.py
+WITH_WORKERS := tests/workers tests/sweep/test_sweep.py \
+  tests/cli/test_fuzz.py::test_an_interrupt_at_a_terminal_ends_it_in_one_line_and_it_goes_on \
+  tests/cli/test_sweep.py::test_a_violated_check_leaves_a_failure_that_can_be_replayed \
+  tests/cli/test_sweep.py::test_an_interrupt_ends_it_in_one_line_and_keeps_what_is_finished \
+  tests/search/fuzzing/test_journal.py::test_continues_after_sigkill \
+  tests/search/fuzzing/test_fuzz.py::test_two_processes_report_the_same_as_one \
+  tests/search/fuzzing/test_fuzz.py::test_the_death_of_a_worker_process_is_reported
+# At full size, their whole files run.
+ifeq ($(FULL_SIZE),1)
+WITH_WORKERS := $(sort $(filter tests/%,$(subst ::, ,$(WITH_WORKERS))))
+endif
+# Hosting and the garbage collector search the heap, which grows with each test file. So these
+# folders get processes of their own.
+APART := $(addprefix tests/,hosting search laws experiments cluster cli sweep testing)
+SLOW = $(BIN)/python $(PYTEST) -m 'slow and $(PLAIN)' $(COSTS)
+define NEWLINE
+
+
+endef
 
 # A .venv of another Python is made anew, if PYTHON is given.
 ifneq ($(origin PYTHON),file)
@@ -70,9 +88,8 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 
 slow: .venv/slow.stamp  ## run the tests that `make test` skips, except those of `browser` and `oldest`
 	@echo "slow: pytest, on two cores"
-	@# Hosting searches the heap, which is smaller without the other test files.
-	@$(BIN)/python $(PYTEST) -m slow tests/hosting $(COSTS)
-	@$(BIN)/python $(PYTEST) -m 'slow and $(PLAIN)' --ignore tests/hosting $(COSTS)
+	$(foreach folder,$(APART),@$(SLOW) $(folder)$(NEWLINE))
+	@$(SLOW) $(APART:%=--ignore %)
 
 oldest: .cache/lowest/made.stamp  ## test the oldest Python and packages, and compare with earlier releases
 	@echo "oldest: the fast tests, and those that depend on the version of Python"
@@ -208,7 +225,7 @@ clean:  ## remove .venv and all caches
 	@echo "setup: installing the lowest versions that pyproject.toml allows"
 	@$(OLDEST) -m venv --clear $(@D)
 	@$(OLDEST) tests/common/lowest_versions.py > $(@D)/constraints.txt
-	@$(DOTS) $(@D)/bin/python $(INSTALL) --no-compile -c $(@D)/constraints.txt -e '.[dev]'
+	@$(DOTS) $(@D)/bin/python $(INSTALL) -c $(@D)/constraints.txt -e '.[dev]'
 	@touch $@
 
 .cache/venv-%/made.stamp: $(NEEDS) | .cache/python-%/bin/python
