@@ -13,6 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from projects import CODE, CODES, project, write  # noqa: F401 - a fixture
 from shell import in_process
+from sizes import FEW_SIMILAR_RUNS, QUICK_MAIN
 
 from paxos_des import InputError, Scenario, simulate
 from paxos_des.checks import read_history
@@ -27,6 +28,7 @@ from paxos_des.cli.main import main
 multiprocessing.set_start_method("spawn")
 sys.exit(main())
 """
+QUICK_PYTEST = f"{FEW_SIMILAR_RUNS}import pytest\nraise SystemExit(pytest.main())"
 PROPERTY = """
 from hypothesis import given
 from paxos_des.testing import assert_histories_agree, runs
@@ -48,8 +50,8 @@ def python(*words, code):
     return done.stdout + done.stderr
 
 
-def printed_command(name, printed):
-    return ["-P", "-m", "paxos_des", *shlex.split(re.search(f"paxos-des ({name} .*)", printed)[1])]
+def printed_command(name, printed, start=("-m", "paxos_des")):
+    return ["-P", *start, *shlex.split(re.search(f"paxos-des ({name} .*)", printed)[1])]
 
 
 def loop_in_a_shell(file, start=("-P", "-m", "paxos_des"), jobs=1):
@@ -76,8 +78,9 @@ def loop_in_a_shell(file, start=("-P", "-m", "paxos_des"), jobs=1):
     write(file, codes["ok"])
     if jobs > 1:  # a search finds this bug before its workers start
         assert "worker" not in python(*start, "fuzz", file, "--seeds=300", "--jobs=2", code=0)
+    replay = printed_command("replay", printed, start=("-c", QUICK_MAIN))
     assert "searching similar runs" in python(*replay, code=0)
-    python("-P", "-m", "pytest", "found", code=0)
+    python("-P", "-c", QUICK_PYTEST, "found", code=0)
 
 
 def run_cells(*cells):
@@ -87,6 +90,7 @@ def run_cells(*cells):
 
 def loop_in_ipython():
     cells = [
+        FEW_SIMILAR_RUNS,
         "from paxos_des.search import *; from paxos_des.testing import assert_fixed",
         CODES["violated"],
         "bug = fuzz(protocol=Member, max_failures=1, folder='found', jobs=1).bugs[0]",

@@ -4,15 +4,20 @@ from functools import cache
 from typing import Any
 
 from pages import ROOT
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.run import Run
 from paxos_des.paxos.mutants.mutant import schedule_path
+from paxos_des.report.page import opened_steps
 from paxos_des.report.page.page import page_of
 from paxos_des.search.failures import Failure
 
 LONG = {"2009": 100, "2009-adversarial": 40}
 """Requests in the presets that otherwise have hundreds of them."""
+
+WORK_MAX = opened_steps._WORK_MAX // sized(ci=20, full=1)
+"""For tests that do not read the code of the steps, which takes most of the time of a page."""
 
 cached_page_of = cache(page_of)
 """A page takes seconds to make, and several tests open the same one."""

@@ -9,10 +9,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from browser.runs import of_preset
+from browser.runs import WORK_MAX, of_preset
 from pages import ROOT
 from playwright.sync_api import Page
-from sizes import one_per_check, sized
+from sizes import one_per_check
 
 from paxos_des import Scenario
 from paxos_des.paxos.mutants import MUTANTS
@@ -21,8 +21,6 @@ from paxos_des.report.page.page import page_of
 
 pytestmark = pytest.mark.browser
 
-WORK_MAX = opened_steps._WORK_MAX // sized(ci=20, full=1)
-"""The code of the steps takes most of the time of a page, and these tests open no step."""
 MKDOCS = f"""
 from mkdocs.__main__ import cli
 from paxos_des.report.page import opened_steps

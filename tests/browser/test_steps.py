@@ -7,17 +7,19 @@ from typing import Any
 
 import pytest
 from browser.moments import Moments
-from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
+from browser.runs import WORK_MAX, cached_page_of, of_mutant, of_preset, of_raft
 from playwright.sync_api import Page
 from sizes import sized
 
 from paxos_des.cluster.run import Run
+from paxos_des.report.page import opened_steps
+from paxos_des.report.page.page import page_of
 from paxos_des.sim.choices import Random
 
 pytestmark = pytest.mark.browser
 
 READ = (Path(__file__).parent / "read_page.js").read_text(encoding="utf-8")
-STEPS = sized(ci=80, full=200)
+STEPS = sized(ci=40, full=200)
 STEPS_WITHOUT_AN_OVERRIDE = 20
 FEW = 5
 TABLE_ROWS = 6
@@ -38,9 +40,10 @@ RUNS: dict[str, Callable[[], Run]] = {
 
 
 @pytest.mark.parametrize("name", RUNS)
-def test_each_moment_shows_what_the_nodes_knew(name: str, open_page: Callable[..., Page]) -> None:
+def test_each_moment_shows_what_the_nodes_knew(name, open_page, monkeypatch):
+    monkeypatch.setattr(opened_steps, "_WORK_MAX", WORK_MAX)
     run = RUNS[name]()
-    page = open_page(cached_page_of(run))
+    page = open_page(page_of(run))
     slots = [int(slot) for slot in page.evaluate("Object.keys(run.slots)")]
 
     walk(page, Moments(run, slots), slots, STEPS)

@@ -539,7 +539,7 @@ def test_correct_protocols_converge(kind, name):
 
 
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize("kind", [Ring, *BUGS])
+@pytest.mark.parametrize("kind", [Ring, *sized(ci=[*BUGS][:1], full=BUGS)])
 def test_a_bug_shrinks_to_a_small_failure_that_passes_after_the_fix(kind):
     failure = find(Bug(preset("lasting" if kind is Ring else "own", kind), kind.__base__))
 

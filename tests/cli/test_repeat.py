@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from fuzzing import shrink_nothing
 from shell import assert_refuses, at_a_terminal, in_process
-from sizes import sized
+from sizes import combined, sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cli.files import scenario_of
@@ -111,12 +111,19 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
 
 
 @pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
-@pytest.mark.parametrize("strategy", STRATEGIES)
 @pytest.mark.parametrize("first", sized(ci=[1001], full=[0, 1001]))
 @pytest.mark.parametrize(
-    "scenario",
-    [DUEL, ("ignores-accepted-values",), ("volatile-vote", "--set", "requests=4"), OWN, "hosted"],
-    ids=["duel", "all checks", "settings", "own", "hosted"],
+    ("scenario", "strategy"),
+    combined(
+        [
+            DUEL,
+            ("ignores-accepted-values",),
+            ("volatile-vote", "--set", "requests=4"),
+            OWN,
+            "hosted",
+        ],
+        STRATEGIES,
+    ),
 )
 def test_the_command_of_fuzz_repeats_the_run(scenario, first, strategy):
     if scenario == "hosted":

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from shell import in_process
+from sizes import QUICK_MAIN
 
 from paxos_des import __version__, simulate
 from paxos_des.paxos import saved_schedule
@@ -108,7 +109,7 @@ def test_a_replay_tells_the_library_from_the_users_code(tmp_path):
         for name, source in FILES.items():
             edited = source.replace(*edits.get(name.removesuffix(".py"), ("", "")))
             (tmp_path / name).write_bytes(edited.encode())
-        arguments = [sys.executable, "-m", "paxos_des", *command.split(), "--json"]
+        arguments = [sys.executable, "-c", QUICK_MAIN, *command.split(), "--json"]
         done = subprocess.run(arguments, cwd=tmp_path, capture_output=True, check=False)
         return json.loads(done.stdout)
 

@@ -1,6 +1,7 @@
 """Two sizes for a long test: CI runs the small one, and `make nightly` the full one."""
 
 import os
+from itertools import cycle, islice, product
 
 import pytest
 
@@ -10,9 +11,32 @@ def sized(*, ci, full):
     return full if os.environ.get("FULL_SIZE") == "1" else ci
 
 
-def seeds(full):
-    """Run a test with this many values of `seed`; in CI, with at most 10."""
-    return pytest.mark.parametrize("seed", range(sized(ci=min(10, full), full=full)))
+FEW_SIMILAR_RUNS = f"""
+from paxos_des.search.fixes import verdict
+verdict.SIMILAR_EVENTS //= {sized(ci=10, full=1)}
+"""
+"""Code that does in another process what the fixture `few_similar_runs` does."""
+QUICK_MAIN = f"{FEW_SIMILAR_RUNS}from paxos_des.__main__ import main\nraise SystemExit(main())"
+"""For `python -c`: the command line, with few similar runs."""
+
+
+def seeds(full, ci=4):
+    """Run a test with this many values of `seed`; in CI, with at most `ci`."""
+    return pytest.mark.parametrize("seed", range(sized(ci=min(ci, full), full=full)))
+
+
+def combined(*choices):
+    """Return all combinations; in CI, only as many as it takes to use each value once."""
+    in_turn = islice(zip(*map(cycle, choices), strict=True), max(map(len, choices)))
+    return sized(ci=[*in_turn], full=[*product(*choices)])
+
+
+def one_per(kind_of, cases):
+    """Return the cases; in CI, only the first one of each kind."""
+    first = {}
+    for case in cases:
+        first.setdefault(kind_of(case), case)
+    return sized(ci=[*first.values()], full=[*cases])
 
 
 def one_per_check(mutants):

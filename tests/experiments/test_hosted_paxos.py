@@ -4,6 +4,7 @@ from pathlib import Path
 
 import paxos
 import pytest
+from sizes import sized
 
 from experiments.hosted_paxos.protocol import to_original, to_plain
 from paxos_des import Scenario, simulate
@@ -31,7 +32,8 @@ def test_its_learner_learns_two_values(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_fuzzing_finds_the_bug() -> None:
-    runs = (simulate(SCENARIO, seed=seed, record="nothing") for seed in range(5_000))
+    seeds = range(sized(ci=2_800, full=0), 5_000)
+    runs = (simulate(SCENARIO, seed=seed, record="nothing") for seed in seeds)
 
     assert any(run.verdict == "violated" for run in runs)
 

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from pages import ROOT, assert_current, follow
-from sizes import sized
+from sizes import one_per, sized
 
 from experiments.optimisations.run import (
     HERE,
@@ -42,6 +42,7 @@ CONFORMING = [pair for pair in PAIRS if row_of(pair)["fuzz"] == "ok"]
 DEPARTING = [pair for pair in PAIRS if pair not in CONFORMING]
 SCRIPTED = [pair for pair in PAIRS if pair.script.exists()]
 ONLY_BY_SCRIPT = [pair for pair in SCRIPTED if "missed" in row_of(pair)["twin: safety"]]
+FOUND_BY_SEARCH = [pair for pair in PAIRS if pair not in ONLY_BY_SCRIPT]
 
 
 def test_the_page_has_a_row_and_a_section_for_each_pair_and_no_other():
@@ -129,7 +130,7 @@ def test_any_other_optimisation_breaks_no_classic_rule(pair):
     assert search(pair.keys(pair.safe), sized(ci=6, full=300)).bugs == ()
 
 
-@each_of([pair for pair in PAIRS if pair not in ONLY_BY_SCRIPT])
+@each_of(one_per(lambda pair: row_of(pair)["twin: safety"], FOUND_BY_SEARCH))
 def test_a_twin_is_found(pair):
     first_seed = sized(ci=FOUND_LATE.get(pair.title, 0), full=0)
     report = search(pair.keys(pair.twin), range(first_seed, TWIN_SEEDS), pair.checks)

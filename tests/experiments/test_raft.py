@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from pages import ROOT, type_all
-from sizes import sized
+from sizes import one_per, sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.search.fuzzing.fuzz import fuzz
@@ -43,14 +43,17 @@ def test_random_timeouts_prevent_split_votes() -> None:
 
 @pytest.mark.parametrize(
     ("protocol", "check", "seed"),
-    [
-        ("mistakes.py:ForgottenVote", "election-safety", 30022),
-        ("mistakes.py:OldTermCommitted", "leader-completeness", 30023),
-        ("mistakes.py:StaleTruncation", "leader-completeness", 30014),
-        ("mistakes.py:LastRequestOnly", "linearizability", 30002),
-        ("mistakes.py:LocalRead", "linearizability", 30134),
-        ("exercise.py:Revised", "election-safety", 4),
-    ],
+    one_per(
+        lambda case: case[1],
+        [
+            ("mistakes.py:ForgottenVote", "election-safety", 30022),
+            ("mistakes.py:StaleTruncation", "leader-completeness", 30014),
+            ("mistakes.py:OldTermCommitted", "leader-completeness", 30023),
+            ("mistakes.py:LastRequestOnly", "linearizability", 30002),
+            ("mistakes.py:LocalRead", "linearizability", 30134),
+            ("exercise.py:Revised", "election-safety", 4),
+        ],
+    ),
 )
 def test_a_mistake_is_found_and_shrunk(protocol: str, check: str, seed: int) -> None:
     """Start with a seed that fails, which saves the time to find it."""

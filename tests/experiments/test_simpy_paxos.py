@@ -50,6 +50,7 @@ def test_the_default_search_finds_a_planted_bug_that_replays(bug, tmp_path):
     assert report.bugs[0].failure.replay().first_violation.check == "agreement"
 
 
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_forgotten_promise_breaks_a_rule_and_its_fix_is_confirmed(tmp_path):
     protocol = edited(
         file := tmp_path / "forgets.py",

@@ -17,6 +17,7 @@ from random import Random
 
 import pytest
 from programs import results_of
+from sizes import sized
 
 fcntl = pytest.importorskip("fcntl", reason="it is Unix's")
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the errors are those of Linux")
@@ -181,7 +182,7 @@ def drawn_calls(seed, _=None):
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 def test_drawn_calls(tmp_path, monkeypatch):
-    for seed in range(100):
+    for seed in range(sized(ci=40, full=100)):
         monkeypatch.chdir(tmp_path)
         [simulated] = results_of(partial(drawn_calls, seed), seed=seed)
         assert not os.path.exists(str(seed))

@@ -1,4 +1,4 @@
-"""The example of the guide, with every command."""
+"""The example of the guide, beyond the commands that `test_docs.py` follows."""
 
 import json
 from functools import reduce
@@ -9,7 +9,7 @@ from pages import blocks, changed, commands, run_python, type_all
 
 PAGE = (Path(__file__).parents[2] / "docs" / "libraries.md").read_text(encoding="utf-8")
 LIBRARY, ADAPTER = blocks("python", PAGE)
-PASSING, FAILING = (f"$ {command}" for command in commands(PAGE)[:2])
+FAILING = f"$ {commands(PAGE)[1]}"
 OPTIONS = "--protocol adapter.py:Tickets --set transport=ordered --set requests=4"
 
 
@@ -21,8 +21,8 @@ def typed(folder, library, *commands):
 
 def test_the_missing_fsync_is_found_shown_and_mended(tmp_path):
     replay = "$ paxos-des replay twice/*.json"
-    done = typed(tmp_path, LIBRARY, PASSING, FAILING, replay)
-    assert [one.code for one in done] == [0, 1, 1], done
+    done = typed(tmp_path, LIBRARY, FAILING, replay)
+    assert [one.code for one in done] == [1, 1], done
     [file] = tmp_path.glob("twice/*.json")
     assert json.loads(file.read_text())["found"]["libraries"] == "tickets"
 

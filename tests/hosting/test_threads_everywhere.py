@@ -3,6 +3,7 @@
 import multiprocessing
 import sys
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -113,6 +114,7 @@ def test_real_threads_give_the_same_runs():
         assert list(pool.map(digest_of, range(6))) == list(map(digest_of, range(6)))
 
 
+@cache
 def found_by(**options):
     report = fuzz(desk(), range(60), **options)
     return [(one.failure.message, one.failure.schedule) for one in report.bugs]
@@ -144,21 +146,21 @@ def test_hypothesis_finds_a_race_and_passes_the_careful_library():
 
     with pytest.raises(SafetyViolation, match="agreement"):
         check(desk(), 200)
-    check(desk(careful=1), sized(ci=30, full=100))
+    check(desk(careful=1), sized(ci=10, full=100))
     check(scenarios(protocol=f"{ADAPTER}:Swaps", params={"careful": 1}), sized(ci=5, full=20))
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")  # likewise
 def test_the_state_machine_finds_a_deadlock_and_passes_the_careful_library():
-    def check(careful):
+    def check(careful, examples):
         class Machine(ClusterMachine):
             scenario = desk("Swaps", careful, disks="on", requests=0)
 
-        run_state_machine_as_test(Machine, settings=settings(max_examples=50, **QUICK))
+        run_state_machine_as_test(Machine, settings=settings(max_examples=examples, **QUICK))
 
     with pytest.raises(SafetyViolation, match="DeadlockError"):
-        check(0)
-    check(1)
+        check(0, 50)
+    check(1, sized(ci=15, full=50))
 
 
 CELL = f"""

@@ -121,6 +121,7 @@ def test_each_name_of_a_scenario_gives_the_same(use):
         "shrink --out small.json signature",
     ],
 )
+@pytest.mark.usefixtures("few_watched_steps")
 def test_each_name_of_a_failure_gives_the_same(use):
     failure = Failure.load("one/bug.json")
     files = "one/bug.json", Path("one/bug.json"), "one"

@@ -163,6 +163,7 @@ class Mine(Acceptor):
 
 @pytest.mark.parametrize(("method", "verdict"), [("describe", "ok"), ("on_strat", "unknown")])
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.usefixtures("few_similar_runs")
 def test_only_a_likely_override_that_never_runs_leaves_a_fix_in_doubt(file, method, verdict):
     file.write_text(FORGETFUL.format("on_start"))
     simulate(Scenario(protocol=file.name, requests=1)).save("failure.json")

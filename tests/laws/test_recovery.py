@@ -147,6 +147,7 @@ class Hasty(Member):
 
 
 @pytest.mark.parametrize(("fix", "verdict"), [(Member, "ok"), (Deaf, "unknown")])
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_fix_that_never_recovers_is_not_ok(fix, verdict):
     scenario = crashes(0, protocol=Hasty, liveness_deadline=None, stop_when="horizon")
     failure = Failure.of(scenario, (), "no-exceptions")

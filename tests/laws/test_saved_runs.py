@@ -12,7 +12,7 @@ import pytest
 from advice import Command
 from hypothesis import Phase, given, settings
 from shell import assert_refuses, in_process
-from sizes import one_per_check, sized
+from sizes import combined, one_per_check, sized
 
 from paxos_des import InputError, Scenario, simulate
 from paxos_des.paxos import MUTANTS
@@ -108,8 +108,13 @@ def test_the_run_of_each_strategy_is_saved(strategy):
     assert (replayed["digest"], replayed["violations"]) == (ran["digest"], ran["violations"])
 
 
-@pytest.mark.parametrize("choices", [("--seed", "3"), ("--default-schedule",)])
-@pytest.mark.parametrize("file", ["bug.json", "new/folder/bug.json", "../beside/bug.json"])
+@pytest.mark.parametrize(
+    ("choices", "file"),
+    combined(
+        [("--seed", "3"), ("--default-schedule",)],
+        ["bug.json", "new/folder/bug.json", "../beside/bug.json"],
+    ),
+)
 def test_the_commands_for_a_saved_run_open_it_wherever_it_is(choices, file):
     ran = Command(("run", *OWN, *choices, "--save", file))
     assert ran.code == 1

@@ -165,7 +165,7 @@ def with_late_requests(seed):
     return SPARSE.replace(**troubles[seed % len(troubles)], **pick(clients))
 
 
-@seeds(30)
+@seeds(30, ci=10)  # one for each trouble
 def test_late_by_timeout_is_what_each_seed_gains_and_advice_keeps_its_promise(seed):
     scenario, settings = with_late_requests(seed), {"seed": seed, "replications": 3}
 

@@ -12,6 +12,7 @@ import pandas as pd
 import pytest
 from matplotlib import pyplot as plt
 from shell import in_process
+from sizes import sized
 
 from paxos_des import Scenario
 from paxos_des.errors import InputError
@@ -48,7 +49,7 @@ def lines_of(axes):
     return [one for one in axes.lines if one.get_linestyle() in (":", "-")]
 
 
-@pytest.mark.parametrize("seed", range(15))
+@pytest.mark.parametrize("seed", range(sized(ci=len(WAYS), full=15)))
 def test_a_table_knows_its_varied_keys(seed):
     random = Random(seed)
     keys = random.sample(list(VALUES), 1 + (seed + 1) % 3)

@@ -13,6 +13,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 from shell import ROOT, in_process
+from sizes import FEW_SIMILAR_RUNS
 
 from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
@@ -149,6 +150,7 @@ def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
 def test_a_generated_test_passes_after_the_fix(project, folder, file, fix):
     with (project / file).open("a", encoding="utf-8") as source:
         source.write(fix)
+    (project / folder / "conftest.py").write_text(FEW_SIMILAR_RUNS, encoding="utf-8")
 
     # In a new process: each of the many runs of a `Program` may search all objects of this one.
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", folder]

@@ -8,7 +8,7 @@ import pytest
 import stalls
 from fixes import MISTAKES, STALLS, assert_needs_its_bug, find, fixed, mistake, mutant, stall
 from hypothesis import given, settings
-from sizes import one_per_check, sized
+from sizes import one_per, one_per_check, sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos.mutants import MUTANTS
@@ -21,19 +21,12 @@ from paxos_des.search.shrinking.scenario_passes import other_numbers
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs, strategies
 
-FIRST_SEEDS = {
-    "deletes-old-votes-on-restart": 1000,
-    "leased-read-of-old-state": 2000,
-    "promise-compares-leader-first": 1536,
-    "read-skips-phase-2": 7000,
-    "truncation-lost-in-crash": 236,
-    "ReadSkipsAccept": 3000,
-    "StaleTruncation": 64,
-    "TwoWrites": 860,
-    "VolatilePromise": 728,
-    "VoteKeepsPromise": 6000,
-}
+FIRST_SEEDS = {"truncation-lost-in-crash": 236}
 """CI starts there: from seed 0, these bugs are found late, or in runs that take long to shrink."""
+MISTAKES_OF_EACH_PROTOCOL = [
+    "ForgottenVote", "RetryAppliesTwice", "ReadsCommittedPrefix", "AckCommitsAll", "BuggyPaxos",
+    "FastRegister", "HastyCoordinator", "ImpatientParticipant",
+]  # fmt: skip
 OWN = Scenario.named("own").replace(requests=3, horizon="6s", **{"nemesis.until": "1s"})
 RESTARTS = OWN.replace(
     protocol=stalls.SilentAfterRestart, liveness_deadline="4s", **{"nemesis.kinds": ["crash"]}
@@ -87,16 +80,16 @@ def test_a_mutant_is_found_and_passes_after_its_fix(name):
 
 
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize("name", MISTAKES)
+@pytest.mark.parametrize("name", sized(ci=MISTAKES_OF_EACH_PROTOCOL, full=MISTAKES))
 def test_a_mistake_is_found_and_passes_after_its_fix(name):
-    bug, first_seed = mistake(name), sized(ci=FIRST_SEEDS.get(name, 0), full=0)
+    bug = mistake(name)
 
-    assert_needs_its_bug(find(bug, first_seed), bug.twin)
+    assert_needs_its_bug(find(bug), bug.twin)
 
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("first_seed", sized(ci=[0], full=[0, 1_000_000, 2_000_000]))
-@pytest.mark.parametrize("kind", STALLS)
+@pytest.mark.parametrize("kind", one_per(lambda kind: kind.__base__, STALLS))
 def test_a_stall_is_found_and_passes_after_its_fix(kind, first_seed):
     bug = stall(kind)
 
@@ -115,6 +108,7 @@ def faults_of(failure):
     return [fault for fault in map(fault_of, failure.schedule) if fault is not None]
 
 
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_stall_keeps_its_crashes_and_their_ends_and_its_random_timers(tmp_path):
     scenario = RESTARTS
     shrink(first_failure(scenario)).failure.save(tmp_path / "stall.json")
@@ -134,6 +128,7 @@ def test_the_drift_of_clocks_stays_within_what_leases_assume():
     assert list(other_numbers(scenario, "max_clock_drift")) == []
 
 
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_variant_of_paxos_keeps_its_heartbeats():
     bug = stall(stalls.MuteSuccessor)
     small = shrink(first_failure(bug.scenario)).failure
@@ -161,6 +156,7 @@ class PairsUntilCrash(Pairs):
         self.on_request = lambda _: None
 
 
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_stall_keeps_the_requests_that_progress_needs():
     scenario = Scenario(
         protocol=PairsUntilCrash, nodes=1, requests=4, request_timeout="300ms",
@@ -201,6 +197,7 @@ class GossipsOnce(Gossip):
         self.send(self.peers, News(self.latest))
 
 
+@pytest.mark.usefixtures("few_similar_runs")
 def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
     scenario = OWN.replace(
         protocol=GossipsOnce, requests=0, drop=0, stop_when="horizon", horizon="3s",
@@ -235,6 +232,7 @@ def test_hypothesis_shows_a_stall_that_passes_after_the_fix(monkeypatch):
     assert simulate(twin, schedule=run.overrides).verdict == "ok"
 
 
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_stall_that_an_earlier_version_has_shrunk_is_judged_by_the_run_that_was_found():
     scenario = RESTARTS
     run = simulate(scenario, seed=first_failure(scenario).found["seed"], checks=("liveness",))

@@ -8,7 +8,7 @@ from typing import ClassVar, NamedTuple
 import numpy as np
 import pytest
 from shell import ROOT, in_process
-from sizes import sized
+from sizes import combined, sized
 
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.errors import InputError
@@ -87,8 +87,7 @@ def warnings_of(function, *arguments, **keys):
     return "\n".join(str(one.message) for one in caught)
 
 
-@pytest.mark.parametrize("size", [3, 5, 7])
-@pytest.mark.parametrize("name", PROTOCOLS)
+@pytest.mark.parametrize(("size", "name"), combined([3, 5, 7], PROTOCOLS))
 def test_a_majority_serves_every_request_in_four_message_delays(name, size):
     vary = {"protocol": [PROTOCOLS[name]], "acceptors": [size]}
     vary |= {"failed_acceptors": range(size // 2 + 2), "failed_order": ["index", "random"]}
@@ -103,8 +102,7 @@ def test_a_majority_serves_every_request_in_four_message_delays(name, size):
             assert (row.availability, np.median(row.latency_us)) == (1, 4_000)
 
 
-@pytest.mark.parametrize("size", [3, 5, 7])
-@pytest.mark.parametrize("name", PROTOCOLS)
+@pytest.mark.parametrize(("size", "name"), combined([3, 5, 7], PROTOCOLS))
 def test_a_failover_costs_the_election_and_one_client_timeout(name, size):
     vary = {"protocol": [PROTOCOLS[name]], "acceptors": [size]}
     keys = {"delay": "1ms", "request_timeout": "50ms", "heartbeat_interval": "50ms"}
@@ -322,7 +320,7 @@ def test_nodes_is_never_overridden_silently():
         brief_sweep({}, protocol=Leaderless, nodes=5, acceptors=3)
 
 
-@pytest.mark.parametrize("seed", range(sized(ci=3, full=40)))
+@pytest.mark.parametrize("seed", range(sized(ci=1, full=40)))
 @pytest.mark.parametrize("arrivals", ["open", "closed"])
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_any_majority_has_the_throughput_on_paper(name, arrivals, seed):

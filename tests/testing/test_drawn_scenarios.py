@@ -210,7 +210,7 @@ class WithSameLease(Leader):
         super().__init__(*arguments, lease=SameLease)
 
 
-@pytest.mark.parametrize("number", range(3))
+@pytest.mark.parametrize("number", range(sized(ci=1, full=3)))
 def test_a_bug_of_a_lease_is_found(number):
     assert is_found("leased-read-of-old-state", number=number)
 
@@ -219,7 +219,7 @@ def test_a_correct_lease_survives_takeovers():
     drawn = examples(scenarios(protocol=WithSameLease), 20)
 
     assert {one.reads for one in drawn} == {"lease"}
-    assert not is_found(WithSameLease, examples_max=sized(ci=25, full=100))
+    assert not is_found(WithSameLease, examples_max=sized(ci=10, full=100))
 
 
 @pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning")

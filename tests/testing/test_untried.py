@@ -4,6 +4,7 @@ import pytest
 from hypothesis import Phase, given, seed, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import run_state_machine_as_test
+from sizes import sized
 
 from paxos_des import Node, NotSimulatedError, Scenario, simulate
 from paxos_des.errors import SimulatorError
@@ -42,7 +43,7 @@ def subjects(recwarn, words):
     return [text.partition(words)[0] for text in texts if words in text]
 
 
-@pytest.mark.parametrize("number", range(2))
+@pytest.mark.parametrize("number", range(sized(ci=1, full=2)))
 @pytest.mark.parametrize(
     ("keys", "refused"),
     [

@@ -14,6 +14,7 @@ from typing import NamedTuple
 import pytest
 from garbage import garbage_of
 from programs import scenario_of
+from sizes import QUICK_MAIN
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.cli.main import main
@@ -450,7 +451,7 @@ def test_the_failure_of_a_script_is_shrunk_and_passes_with_the_fix(tmp_path, mon
     monkeypatch.chdir(tmp_path)
 
     def paxos_des(*words):
-        return subprocess.run([sys.executable, "-m", "paxos_des", *words], check=False).returncode
+        return subprocess.run([sys.executable, "-c", QUICK_MAIN, *words], check=False).returncode
 
     assert paxos_des("fuzz", "sutra.toml", "--seeds", "0:1", "--jobs", "1", "--out", "found") == 1
     (found,) = map(str, Path("found").glob("*.json"))

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 from failures import removable
 from shell import in_process
-from sizes import sized
+from sizes import one_per_check, sized
 
 from experiments.strategies.schedules import KNOWN_MINIMUM, LARGER_CORES
 from paxos_des import Scenario, simulate
@@ -188,7 +188,8 @@ def test_no_part_of_a_schedule_can_be_removed(failures: dict[str, Failure]) -> N
 
 def test_one_of_the_stated_seeds_fails() -> None:
     bounds = {name: bound for bound, names in FAILS_WITHIN_SEEDS.items() for name in names}
-    for name, mutant in MUTANTS.items():
+    for name in one_per_check(MUTANTS):
+        mutant = MUTANTS[name]
         runs = (
             simulate(mutant.scenario, seed=seed, record="nothing", checks=(mutant.check,))
             for seed in range(bounds.get(name, 100))

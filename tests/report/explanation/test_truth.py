@@ -263,7 +263,7 @@ def test_lines_values_outcomes_changes_and_losses_are_true(tmp_path_factory, see
 
 @pytest.mark.parametrize("first", [0, 30])
 def test_they_are_true_of_many_more_protocols(tmp_path, first):
-    for seed in range(first, first + sized(ci=8, full=30)):
+    for seed in range(first, first + sized(ci=4, full=30)):
         check_drawn_protocol(tmp_path, seed)
 
 

@@ -12,7 +12,7 @@ from functools import partial
 import pytest
 from converging import Gossip, QuietAfterRestart
 from shell import ROOT, assert_refuses, in_process
-from sizes import sized
+from sizes import one_per_check, sized
 from stalls import CandidateNeverRetries, NeverTakesOver, NoBacktracking
 
 from experiments.raft.raft import Raft
@@ -107,7 +107,7 @@ def test_a_variant_that_stops_misses_a_drawn_deadline(protocol):
     assert bug.failure.check == "liveness"
 
 
-@pytest.mark.parametrize("name", sorted({*MUTANTS} - {"refuses-higher-accept"}))
+@pytest.mark.parametrize("name", sorted({*one_per_check(MUTANTS)} - {"refuses-higher-accept"}))
 def test_a_built_in_bug_is_found_without_its_scenario(name):
     assert fuzz(protocol=name, seeds=1_500, **FIND).verdict == "violated"
 

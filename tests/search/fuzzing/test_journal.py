@@ -160,7 +160,7 @@ if __name__ == "__main__":
     folder, left = Path(sys.argv[1]), 2
     scenario = Scenario.named("duel").replace(protocol="accept-below-promise")
     fuzz(scenario, range(60), strategy="random-delays", checks=("promises",), jobs=2,
-         folder=folder, on_progress=kill)
+         folder=folder, on_progress=kill, shrink=sys.argv[2] == "True")
 """
 
 
@@ -168,11 +168,14 @@ def test_continues_after_sigkill(monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     """Its worker processes end too: otherwise, `subprocess.run` would wait for their output."""
     monkeypatch.undo()
     python = [sys.executable, "-W", "ignore:resource_tracker"]  # it says that it cleans up
+    shrink = sized(ci=False, full=True)  # `test_killed.py` kills a search that shrinks
     killed = subprocess.run(
-        [*python, "-c", SCRIPT, str(tmp_path / "found")], capture_output=True, check=False
+        [*python, "-c", SCRIPT, str(tmp_path / "found"), str(shrink)],
+        capture_output=True,
+        check=False,
     )
     assert (killed.returncode, killed.stdout, killed.stderr) == (-9, b"", b"")
-    keys: dict[str, Any] = {"strategy": "random-delays", "checks": ("promises",)}
+    keys = {"strategy": "random-delays", "checks": ("promises",), "shrink": shrink}
 
     continued = fuzz(BROKEN, range(60), folder=tmp_path / "found", **keys)
 

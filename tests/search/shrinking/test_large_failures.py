@@ -5,6 +5,7 @@ from itertools import count
 import pytest
 from fixes import assert_needs_its_bug
 from pages import ROOT
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.faults.fault_injector import injection
@@ -155,7 +156,7 @@ class RaisingAfterAHop(Raising):
 
 
 @pytest.mark.parametrize("protocol", [Raising, RaisingAfterAHop])
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(sized(ci=2, full=4)))
 def test_overrides_do_not_stay_only_to_let_the_violation_come_sooner(protocol, seed):
     scenario = Scenario.named("own").replace(protocol=protocol)
     failure = Failure.of(scenario, simulate(scenario, seed=seed).schedule, "no-exceptions")

@@ -4,6 +4,7 @@ from functools import cache
 
 import pytest
 from fixes import assert_needs_its_bug
+from sizes import sized
 
 from experiments.shrinking.protocols import AcknowledgesOnce, NeverCatchesUp
 from experiments.viewstamped.vr import Replica
@@ -25,7 +26,9 @@ def stall_of(protocol, seed):
 
 
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize(("protocol", "seed"), [(AcknowledgesOnce, 2), (NeverCatchesUp, 4)])
+@pytest.mark.parametrize(
+    ("protocol", "seed"), [(NeverCatchesUp, 4), *sized(ci=[], full=[(AcknowledgesOnce, 2)])]
+)
 def test_a_stall_that_hardly_any_cut_keeps_is_found_again_in_a_short_run(protocol, seed):
     shrunk = shrink(stall_of(protocol, seed), events_max=200_000)
 
