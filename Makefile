@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # Only wheels are installed. The exceptions have none, and are pure Python.
 # To compile a package that has no wheel for your Python, add WHEELS= to the command.
 WHEELS ?= --only-binary :all: --no-binary paxos,pysyncobj,raftos
-# Most installed modules are never imported, so pip compiles none.
+# Most modules of the development tools are never imported, so pip does not compile them.
 INSTALL = -m pip install --no-compile --quiet --disable-pip-version-check $(WHEELS)
 # It prints a dot every two seconds, until the rest of its line has ended.
 DOTS = (while sleep 2; do printf .; done) & trap "kill $$!; echo" EXIT; trap 'exit 130' INT TERM;
@@ -190,7 +190,7 @@ clean:  ## remove .venv and all caches
 
 .venv/core.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the package"
-	@$(PIP) -e .
+	@$(PIP) --compile -e .
 	@touch $@
 
 .venv/dev.stamp: .venv/made.stamp $(NEEDS)
@@ -245,7 +245,7 @@ $(AXE):
 
 .venv/sweeps.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the packages for sweeps and figures"
-	@$(PIP) -e '.[sweep]'
+	@$(PIP) --compile -e '.[sweep]'
 	@touch $@ .venv/core.stamp
 
 .venv/notebooks.stamp: .venv/made.stamp $(NEEDS)
