@@ -31,8 +31,9 @@ def worker_of(protocol, **keys):
     )
 
 
-def test_a_thousand_seeds_are_enough_for_32_workers():
-    assert len(set(map(worker_of(Gossip).round_of, range(1_000)))) == 32
+@pytest.mark.parametrize("protocol", [Gossip, "multi-paxos"])
+def test_a_thousand_seeds_are_enough_for_32_workers(protocol):
+    assert len(set(map(worker_of(protocol).round_of, range(1_000)))) == 32
 
 
 @pytest.mark.parametrize("protocol", [Gossip, "multi-paxos"])

@@ -29,6 +29,8 @@ DRAWN = "random-scenario"
 ROUND_SIZE = 1024
 TURN_EVENTS = 4_000
 """A turn ends after so many events. Preparing its scenario takes as long as a tenth of them."""
+SCRIPT_HEAD_START = TURN_EVENTS // 4
+"""Events that scripts get in advance: a short round ends before they make up for its last turn."""
 SEEDS_PER_LONGER_TURN = 16
 """A turn has at most one seed, and one more for each so many that its round has had."""
 SEEDS_WITHOUT_SCRIPT = 8
@@ -113,6 +115,9 @@ class DrawnScenarios(Strategy):
     def start_round(self) -> None:
         self._seeds_in_round = self._seeds_left = self._events_left = 0
         self._events_owed = 0  # by which runs with a script are behind the others
+
+    def skip(self, seeds: int) -> None:
+        self._seeds_in_round, self._events_owed = seeds, SCRIPT_HEAD_START
 
     def attempt(self, seed: int) -> Attempt:
         self._seeds_in_round += 1
