@@ -20,8 +20,8 @@ from paxos_des.checks.suite import LAWS, SAFETY
 PAGE = (HERE / "README.md").read_text(encoding="utf-8")
 COLUMNS = ("link", "fuzz", "safety", "twin: safety")
 SEEDS = sized(ci=24, full=300)
-FOUND_LATE = {"Ending phase 1 early": 512, "Votes without the value": 768, "A read index": 128}
-"""The first seed of the round in which the search finds a twin. CI starts there."""
+DEPARTS_LATE = {"Consecutive ballots": 240}
+"""CI starts at this seed, because few schedules break a classic rule."""
 
 
 def each_of(pairs):
@@ -109,7 +109,8 @@ def test_an_unknown_class_is_refused(monkeypatch):
 @each_of(DEPARTING)
 def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety(pair):
     seeds = sized(ci=70, full=300)  # not each schedule in which it fires breaks a rule
-    report = search(pair.keys(pair.safe), seeds)
+    first = sized(ci=DEPARTS_LATE.get(pair.title, 0), full=0)
+    report = search(pair.keys(pair.safe), range(first, first + seeds))
 
     assert describe_classic(report) == row_of(pair)["fuzz"]
     assert (report.safety.verdict, report.safety.schedules) == ("ok", seeds)
@@ -132,8 +133,7 @@ def test_any_other_optimisation_breaks_no_classic_rule(pair):
 
 @each_of(one_per(lambda pair: row_of(pair)["twin: safety"], FOUND_BY_SEARCH))
 def test_a_twin_is_found(pair):
-    first_seed = sized(ci=FOUND_LATE.get(pair.title, 0), full=0)
-    report = search(pair.keys(pair.twin), range(first_seed, TWIN_SEEDS), pair.checks)
+    report = search(pair.keys(pair.twin), TWIN_SEEDS, pair.checks)
 
     assert report.verdict == "violated"
     assert row_of(pair)["twin: safety"].startswith(f"`{report.bugs[0].failure.check}`")

@@ -1,6 +1,8 @@
 """The default search has many short rounds, which together do the work of a long one."""
 
 from collections import Counter
+from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -8,6 +10,8 @@ from paxos_des import Node
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.coverage_guided import BURST, CoverageGuided
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
@@ -45,6 +49,48 @@ def test_a_later_round_is_the_same_in_any_worker_and_in_a_repetition(protocol):
 
     assert first == second
     assert first.startswith(repeating.attempt_again(32)[0].behaviour.to_bytes(8, "little"))
+
+
+def events_by_kind(worker, strategy):
+    events = Counter()
+    for seed in range(32, 1_024):
+        if worker.place_in_round(seed) == 0:
+            worker.start_round(strategy, seed)
+        attempt = strategy.attempt(seed)
+        events[attempt.kind] += attempt.steps
+    return events
+
+
+def unsimulated(kind, seed, longest):
+    steps = Random(seed).randrange(longest)  # noqa: S311 - a sample
+    return SimpleNamespace(kind=kind, steps=steps, reached=())
+
+
+@pytest.mark.parametrize("longest", [900, 1_200, 1_500])
+def test_short_rounds_give_faults_at_steps_half_of_the_events(monkeypatch, longest):
+    monkeypatch.setattr(StepFaults, "attempt", lambda _, seed: unsimulated("aimed", seed, longest))
+    monkeypatch.setattr(
+        CoverageGuided, "_attempt_by_state", lambda _, seed: unsimulated("other", seed, 1_800)
+    )
+    strategy = CoverageGuided(Unnamed(Gossip, {}).scenario(), CHECKS)
+
+    events = events_by_kind(worker_of(Gossip), strategy)
+
+    assert 0.5 < events["aimed"] / events.total() < 0.7
+
+
+def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):
+    def attempt(search, seed):
+        return unsimulated("script" if search.scenario.has_script else "first", seed, 1_500)
+
+    monkeypatch.setattr(RandomDelays, "attempt", attempt)
+    monkeypatch.setattr(CoverageGuided, "attempt", lambda _, seed: unsimulated("later", seed, 900))
+    worker = worker_of("multi-paxos")
+
+    events = events_by_kind(worker, worker._strategy)
+
+    assert 0.49 < events["script"] / events.total() < 0.53
+    assert events["later"] > events["first"]
 
 
 def test_each_advisory_size_has_its_runs_in_one_of_four_rounds():
