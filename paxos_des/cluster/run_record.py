@@ -9,16 +9,10 @@ import msgspec
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import Suite
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.result import (
-    StatsCollector,
-    summary_of,
-)
+from paxos_des.cluster.result import StatsCollector, summary_of
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.slow_start import Start
-from paxos_des.errors import (
-    NotSimulatedError,
-    describe_gap,
-)
+from paxos_des.errors import NotSimulatedError, describe_gap
 from paxos_des.program_hooks import ProgramWords, program_hooks
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.scenario import Scenario

@@ -9,16 +9,11 @@ from typing import Any
 
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run
-from paxos_des.errors import (
-    InputError,
-)
+from paxos_des.errors import InputError
 from paxos_des.search.failures import Failure
 from paxos_des.support.files import write_text
 from paxos_des.support.first_release import old_attributes
-from paxos_des.testing.engine import (
-    is_trial,
-    untimed,
-)
+from paxos_des.testing.engine import is_trial, untimed
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.work_budget import WorkBudget
 

@@ -15,7 +15,6 @@ from paxos_des.search.failures.tokens import is_token
 from paxos_des.search.fixes.verdict import is_obsolete, replay_failure, with_current_classes
 from paxos_des.support.file_kinds import files_in
 from paxos_des.support.first_release import old_names
-from paxos_des.support.garbage import few_collections
 
 __getattr__ = old_names(__name__, "assert_mended")
 
@@ -40,8 +39,7 @@ def assert_fixed(path: Failure | Run | str | Path, *, trust: bool = False) -> No
 
 def _assert_fixed(failure: Failure, name: str | None) -> None:
     __tracebackhide__ = True
-    with few_collections():
-        replayed = replay_failure(failure)
+    replayed = replay_failure(failure)
     if replayed.verdict == "ok":
         return
     if (stuck := replayed.stuck) is not None:

@@ -22,10 +22,7 @@ from paxos_des.search.exploring.local_states import InboxNeededError, LocalState
 from paxos_des.search.exploring.moves import Moves
 from paxos_des.search.exploring.playback import describe_node_step, failure_of_steps
 from paxos_des.search.exploring.probe import REPORT
-from paxos_des.search.exploring.scope import (
-    AGREEMENT_CHECKS,
-    Scope,
-)
+from paxos_des.search.exploring.scope import AGREEMENT_CHECKS, Scope
 from paxos_des.search.exploring.timetable import Timetable
 from paxos_des.search.failures import Failure
 from paxos_des.sim.trace import Trace
