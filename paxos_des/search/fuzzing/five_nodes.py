@@ -73,10 +73,11 @@ class AdvisoryRuns:
 
     def start_round(self, seeds: range, earlier_seeds: int) -> None:
         """Give one of several short rounds the runs of them all, because the first few runs of a
-        strategy find only easy bugs. The first round of a search keeps its own share.
+        strategy find only easy bugs. The first rounds keep their own shares, so that a short
+        search tries both sizes.
         """
-        rounds = max(1, POOLED_SEEDS // len(seeds)) if earlier_seeds else 1
-        has_turn = (earlier_seeds // len(seeds) + self.nodes + 1) % rounds == 0
+        rounds = max(1, POOLED_SEEDS // len(seeds)) if earlier_seeds >= POOLED_SEEDS else 1
+        has_turn = (earlier_seeds // len(seeds) - self.nodes - 1) % rounds == 0
         self._shares = rounds if has_turn else 0
         self._due_from = seeds.start + (0 if earlier_seeds else FIRST_AFTER)
         self._strategy.start_round()

@@ -93,8 +93,16 @@ def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):
     assert events["later"] > events["first"]
 
 
+def test_a_short_search_has_both_advisory_sizes_in_every_round():
+    chunk = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(128))
+
+    for size in "45":
+        digits = chunk.flags["advisory runs"][size]
+        assert {at // 32 for at, digit in enumerate(digits) if digit == "1"} == {0, 1, 2, 3}
+
+
 def test_each_advisory_size_has_its_runs_in_one_of_four_rounds():
-    chunk = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(32, 160))
+    chunk = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(128, 256))
 
     for size in "45":
         digits = chunk.flags["advisory runs"][size]
