@@ -8,14 +8,15 @@ from paxos_des import Scenario, simulate
 from paxos_des.support import time_limit as module
 from paxos_des.support.time_limit import TimeIsUp, seconds_left, time_limit
 
-SCENARIOS = {
-    "paxos": Scenario.named("2009").replace(requests=20),
-    "own": Scenario.named("own").replace(protocol="experiments/own_protocols/caspaxos.py:Replica"),
+KEYS = {
+    "2009": {"requests": 20},
+    "own": {"protocol": "experiments/own_protocols/caspaxos.py:Replica"},
 }
 
 
-@pytest.mark.parametrize("scenario", SCENARIOS.values(), ids=SCENARIOS)
-def test_a_run_is_abandoned_at_the_limit_and_the_next_one_is_as_usual(scenario, monkeypatch):
+@pytest.mark.parametrize("name", KEYS)
+def test_a_run_is_abandoned_at_the_limit_and_the_next_one_is_as_usual(name, monkeypatch):
+    scenario = Scenario.named(name).replace(**KEYS[name])
     digest = simulate(scenario).digest
     monkeypatch.setattr(module, "monotonic", count().__next__)  # a second for each look
 
