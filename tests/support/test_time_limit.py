@@ -14,6 +14,7 @@ KEYS = {
 }
 
 
+@pytest.mark.usefixtures("restored_import_path")
 @pytest.mark.parametrize("name", KEYS)
 def test_a_run_is_abandoned_at_the_limit_and_the_next_one_is_as_usual(name, monkeypatch):
     scenario = Scenario.named(name).replace(**KEYS[name])
