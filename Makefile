@@ -22,31 +22,16 @@ PYTHONS := 3.11 3.12 3.13 3.14 3.15
 OLDEST := .cache/python-$(firstword $(PYTHONS))/bin/python
 NEWEST := .cache/python-$(lastword $(PYTHONS))/bin/python
 WORKERS := 2
-PYTEST := -m pytest -q -n $(WORKERS) --dist worksteal
-PLAIN := not browser and not compare
-COSTS := --durations 10
-WITH_RELEASES := tests/releases tests/laws/test_blame.py
-# The tests of a file share their pages.
-IN_BROWSER := --dist loadfile tests/browser
-WITH_WORKERS := tests/workers tests/sweep/test_sweep.py \
-  tests/cli/test_fuzz.py::test_an_interrupt_at_a_terminal_ends_it_in_one_line_and_it_goes_on \
-  tests/cli/test_sweep.py::test_a_violated_check_leaves_a_failure_that_can_be_replayed \
-  tests/cli/test_sweep.py::test_an_interrupt_ends_it_in_one_line_and_keeps_what_is_finished \
-  tests/search/fuzzing/test_journal.py::test_continues_after_sigkill \
-  tests/search/fuzzing/test_fuzz.py::test_two_processes_report_the_same_as_one \
-  tests/search/fuzzing/test_fuzz.py::test_the_death_of_a_worker_process_is_reported
-# At full size, their whole files run.
-ifeq ($(FULL_SIZE),1)
-WITH_WORKERS := $(sort $(filter tests/%,$(subst ::, ,$(WITH_WORKERS))))
-endif
-# Hosting and the garbage collector search the heap, which grows with each test file. So these
-# folders get processes of their own.
-APART := $(addprefix tests/,hosting search laws experiments cluster cli sweep testing)
-SLOW = $(BIN)/python $(PYTEST) -m 'slow and $(PLAIN)' $(COSTS)
-define NEWLINE
-
-
-endef
+# Runs pytest in an environment, with a process for each file. SHUFFLE=SEED reorders the files.
+pytest = PYTHONHASHSEED=1 $1/bin/python -m pytest -q --jobs $(WORKERS) $(SHUFFLE:%=--shuffle %)
+# The files that use a marker. Naming them saves pytest from importing all the others.
+marked = $(sort $(shell grep -rlw --include 'test_*.py' 'mark\.$1' tests))
+IN_CI := not quality and not nightly
+PLAIN := $(IN_CI) and not browser and not compare
+# At full size, the whole file of a `spawn` test runs.
+WITH_SPAWN := $(if $(filter 1,$(FULL_SIZE)),,spawn and )$(IN_CI)
+# The code that these test reads bytecode or frames, or replaces parts of the standard library.
+INTERPRETER := tests/pythons tests/hosting tests/search/exploring
 
 # A .venv of another Python is made anew, if PYTHON is given.
 ifneq ($(origin PYTHON),file)
@@ -54,8 +39,9 @@ OTHER_PYTHON := $(shell [ "$$($(PYTHON) -V 2>&1)" = "$$($(BIN)/python -V 2>&1)" 
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: other-python snapshots newest extras pythons windows deep
-.PHONY: help demo test suite lint slow oldest tiers browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers clean
+.PHONY: other-python snapshots newest extras pythons windows deep quality real-time
+.PHONY: lint-ruff lint-format lint-types lint-layers lint-cycles oldest-marked oldest-directories
+.PHONY: help demo test suite lint slow oldest browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers clean
 
 help:  ## list these targets
 	@sed -n 's/^\([a-z-]*\):.*  ## /  make \1\t/p' Makefile
@@ -69,47 +55,65 @@ demo: .venv/core.stamp  ## install the package in .venv and run a first simulati
 	@echo "  paxos-des run 2009 --seed 7"
 
 test: .venv/dev.stamp  ## run the linters, the type checker and the fast tests
-	@$(MAKE) --no-print-directory --jobs 2 lint suite
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 suite lint
 
 suite: .venv/dev.stamp
 	@echo "test: pytest, on two cores"
-	@$(BIN)/python $(PYTEST)
+	@$(call pytest,.venv) -m 'smoke and $(PLAIN) and not extras' $(call marked,smoke)
 
-lint: .venv/dev.stamp  ## run the linters and the type checker
+lint: lint-ruff lint-format lint-types lint-layers lint-cycles  ## run the linters and the type checker
+
+lint-ruff: .venv/dev.stamp
 	@echo "lint: ruff check"
 	@$(BIN)/ruff check
+
+lint-format: .venv/dev.stamp
 	@echo "lint: ruff format --check"
 	@$(BIN)/ruff format --check
+
+lint-types: .venv/dev.stamp
 	@echo "lint: mypy --strict"
 	@$(BIN)/mypy
+
+lint-layers: .venv/dev.stamp
 	@echo "lint: the layers"
 	@$(BIN)/lint-imports
+
+lint-cycles: .venv/dev.stamp
 	@$(BIN)/lint-imports runtime-imports.toml
 
-slow: .venv/slow.stamp  ## run the tests that `make test` skips, except those of `browser` and `oldest`
+slow: .venv/slow.stamp  ## run the tests of CI that `test`, `browser` and `oldest` don't cover
 	@echo "slow: pytest, on two cores"
-	$(foreach folder,$(APART),@$(SLOW) $(folder)$(NEWLINE))
-	@$(SLOW) $(APART:%=--ignore %)
+	@$(call pytest,.venv) -m '(extras or not smoke) and $(PLAIN)' tests --ignore tests/browser
 
-oldest: .cache/lowest/made.stamp  ## test the oldest Python and packages, and compare with earlier releases
-	@echo "oldest: the fast tests, and those that depend on the version of Python"
-	@.cache/lowest/bin/python $(PYTEST)
-	@.cache/lowest/bin/python $(PYTEST) -m 'slow and not extras' tests/pythons
+quality: .venv/slow.stamp  ## test how well bugs are found and shrunk, and the studies
+	@echo "quality: pytest, on two cores"
+	@$(call pytest,.venv) -m quality tests --ignore tests/browser
+
+oldest: oldest-marked oldest-directories spawn compare  ## test the oldest Python and packages, and compare with earlier releases
+
+oldest-marked: .cache/lowest/made.stamp
+	@echo "oldest: the fast tests, and those marked as depending on the interpreter"
+	@$(call pytest,.cache/lowest) -m '(smoke or interpreter) and $(PLAIN) and not extras' \
+	  $(call marked,smoke) $(call marked,interpreter) $(INTERPRETER:%=--ignore %)
+
+oldest-directories: .cache/lowest/made.stamp
+	@echo "oldest: $(INTERPRETER)"
+	@$(call pytest,.cache/lowest) -m '$(PLAIN) and not extras' $(INTERPRETER)
+
+spawn: .cache/lowest/made.stamp
 	@echo "oldest: worker processes, with the start method of macOS and Windows"
-	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) -m 'not extras' $(WITH_WORKERS)
+	@START_METHOD=spawn $(call pytest,.cache/lowest) -m '$(WITH_SPAWN) and not extras' $(call marked,spawn)
+
+compare: .cache/lowest/made.stamp
 	@echo "oldest: comparisons with earlier releases"
-	@.cache/lowest/bin/python $(PYTEST) -m compare $(WITH_RELEASES)
+	@$(call pytest,.cache/lowest) -m compare $(call marked,compare)
 
 # Names from earlier releases.
 .PHONY: lengthy fixes platforms spawn compare
 lengthy: slow
 fixes: slow
 platforms: oldest
-spawn: oldest
-compare: oldest
-
-tiers: .venv/dev.stamp  ## report tests in the wrong tier; ARGS takes paths and --tiers=update
-	@$(BIN)/python $(PYTEST) -m '$(PLAIN) and not extras' --tiers=report $(ARGS)
 
 newest: $(NEWEST)  ## install the newest Python in .cache, and make .venv with it
 	@$(MAKE) --no-print-directory .venv/made.stamp PYTHON=$(NEWEST)
@@ -119,10 +123,11 @@ extras: .venv/slow.stamp .venv/browser.stamp $(AXE)
 BETWEEN := $(filter-out $(firstword $(PYTHONS)) $(lastword $(PYTHONS)),$(PYTHONS))
 pythons: .cache/lowest/made.stamp $(BETWEEN:%=.cache/venv-%/made.stamp)  ## test the Pythons between, and spawn
 	@echo "pythons: the slow tests too, with the lowest versions and the start method of macOS and Windows"
-	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) -m '$(PLAIN) and not extras'
+	@START_METHOD=spawn $(call pytest,.cache/lowest) -m 'not compare and not nightly and not extras' tests --ignore tests/browser
 	@for version in $(BETWEEN); do \
 	  echo "pythons: pytest, on Python $$version"; \
-	  .cache/venv-$$version/bin/python $(PYTEST) || exit; \
+	  $(call pytest,.cache/venv-$$version) -m '$(PLAIN) and not extras' \
+	    $(call marked,smoke) $(call marked,interpreter) $(INTERPRETER) || exit; \
 	done
 
 windows: .venv/dev.stamp  ## test with Python for Windows, under Wine, which has to be installed
@@ -130,7 +135,7 @@ windows: .venv/dev.stamp  ## test with Python for Windows, under Wine, which has
 
 browser: .venv/browser.stamp $(AXE)  ## build the website, and test run pages in Chromium, which has to be installed
 	@echo "browser: pytest -m browser, on two cores"
-	@$(BIN)/python $(PYTEST) -m browser $(IN_BROWSER)
+	@$(call pytest,.venv) -m 'browser and $(IN_CI)' tests/browser
 
 picture: .venv/browser.stamp .venv/sweeps.stamp  ## make the pictures of the manual again; needs Chromium
 	@PYTHONPATH=. $(BIN)/python docs/take_picture.py
@@ -148,7 +153,7 @@ reference: .venv/docs.stamp  ## write the pages in docs/ that are made from the 
 snapshots: .venv/slow.stamp  ## renew the snapshots of the tests, and all outputs that the manual shows
 	@$(BIN)/python -m docs.generate
 	@$(BIN)/python -m docs.notebook_outputs
-	@$(BIN)/python $(PYTEST) -m snapshot --snapshot-update
+	@$(call pytest,.venv) -m snapshot --snapshot-update tests --ignore tests/browser
 	@echo "snapshots: read what has changed with git diff"
 
 notebook-outputs: .venv/notebooks.stamp  ## run all notebooks and renew their saved outputs
@@ -163,10 +168,13 @@ notebook: .venv/notebooks.stamp  ## run all notebooks and save them as HTML
 nightly: extras  ## try millions of schedules (resumable), fuzz the parsers, and run every test at full size
 	@$(BIN)/paxos-des fuzz duel --seeds 0:2000000 --jobs 2 --out .cache/nightly/duel
 	@$(BIN)/paxos-des fuzz lossy --seeds 0:200000 --strategy random-delays --jobs 2 --out .cache/nightly/lossy
-	@$(MAKE) --no-print-directory fuzz-parsers deep
+	@$(MAKE) --no-print-directory --keep-going fuzz-parsers deep
+
+real-time: .venv/slow.stamp
+	@$(call pytest,.venv) -m nightly $(call marked,nightly)
 
 deep:  ## run every test at full size, for hours
-	@FULL_SIZE=1 $(MAKE) --no-print-directory suite slow browser oldest
+	@FULL_SIZE=1 $(MAKE) --no-print-directory --keep-going suite slow browser oldest quality real-time
 
 bench: .venv/bench.stamp  ## measure what users wait for, beside plain SimPy and musil
 	@$(BIN)/python -m experiments.bench.run

@@ -1,33 +1,47 @@
-"""Settings of all tests: what Hypothesis does, the order of tests, and what fails each one."""
+"""Settings of all tests: what Hypothesis does, how processes start, and what fails each one."""
 
-import atexit
 import gc
 import multiprocessing
 import os
 import sys
-from functools import lru_cache
-from pathlib import Path
+from importlib import import_module
+from types import SimpleNamespace
 
 import pytest
-from garbage import no_collections
+from file_processes import pytest_addoption, pytest_cmdline_main  # noqa: F401 - hooks
 from hypothesis import settings
+from hypothesis.internal.conjecture import providers
 from sizes import sized
-from tiers import pytest_addoption, pytest_configure  # noqa: F401 - hooks
 
 from paxos_des.errors import SimulatorError
 from paxos_des.report.explanation import watching
-from paxos_des.scenario import user_code
+from paxos_des.search.failures import similar_runs
 from paxos_des.search.failures.fresh_process import FreshProcess
-from paxos_des.search.fixes import verdict
+from paxos_des.search.fixes import deadlocks, verdict
+from paxos_des.search.fuzzing import worker
+from paxos_des.support import time_limit
+from paxos_des.testing import needed_overrides, strategies, work_budget
 from paxos_des.testing.profiles import PROFILES
 
 # The same examples each time, and no deadline: a busy machine must not fail a test.
 settings.register_profile("tests", PROFILES["ci"], max_examples=100)
 settings.load_profile("tests")
+# Hypothesis would also draw constants from our modules, so any import would change the examples.
+providers.is_local_module_file = lambda _: False
+# `make` starts pytest with hash seed 1. Its subprocesses get a different seed, so a result that
+# depends on the order of a set differs between them every time.
+if "PYTHONHASHSEED" in os.environ:
+    os.environ["PYTHONHASHSEED"] = "0"
 # With this variable, a pytest that a test starts ignores `--hypothesis-seed`, and prints more.
 os.environ.pop("CI", None)
 # Otherwise NumPy starts a busy thread for each core, in every process that a test starts.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+
+# These limits on CPU time would end a search earlier on a slow machine. Its counts still limit it.
+HOUR_S = 3_600
+similar_runs.SEARCH_S = deadlocks.SEARCH_S = worker.SHRINK_S = HOUR_S
+strategies.SHRINK_SECONDS = needed_overrides.SECONDS_MAX = work_budget.TOTAL_S = HOUR_S
+time_limit._CLOSING_S = HOUR_S  # for the report, after `--max-seconds`
 
 multiprocessing.set_start_method(os.environ.get("START_METHOD"), force=True)
 if "forkserver" in multiprocessing.get_all_start_methods():  # saves each worker a second
@@ -35,36 +49,27 @@ if "forkserver" in multiprocessing.get_all_start_methods():  # saves each worker
 # The first number is that of the command line. The others keep old garbage from piling up, because
 # hosting searches all objects.
 gc.set_threshold(50_000, 3, 3)
-atexit.register(gc.freeze)  # saves the last collections, which take seconds
+# Most files need these, and `--jobs` shares what is imported here.
+import_module("pdb")
+for part in ("cli.commands", "cli.fuzz", "cli.replay", "paxos.mutants", "report.page.page"):
+    import_module(f"paxos_des.{part}")
 
-HERE = Path(__file__).parent
-FIRST = HERE / "search" / "failures" / "schedules"
-COLLECTED: list[pytest.Item] = []
+
+def pytest_configure(config):
+    """Without a path or a selection, run only the tests of `make test`."""
+    has_selection = config.option.markexpr or config.option.keyword
+    has_selection = has_selection or "-m" in config.invocation_params.args  # as in `-m ''`
+    if config.args_source == config.ArgsSource.TESTPATHS and not has_selection:
+        config.option.markexpr = "smoke"
 
 
-@pytest.hookimpl(wrapper=True)
-def pytest_collection():
-    with no_collections():  # imports make many objects and little garbage
-        return (yield)
+def pytest_sessionfinish():
+    gc.freeze()  # saves the last collections
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    COLLECTED.append(item)
     if "snapshot" in getattr(item, "fixturenames", ()):
         item.add_marker("snapshot")
-
-
-@pytest.fixture
-def collected():
-    """All tests that were collected, including those that this run does not select."""
-    return COLLECTED
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run schedules that failed once first, then tests of the whole system: they take longest, and
-    two workers that begin with them end at about the same time.
-    """
-    items.sort(key=lambda item: (FIRST not in item.path.parents, item.path.parent != HERE))
 
 
 @pytest.fixture
@@ -92,6 +97,24 @@ def no_fresh_process(monkeypatch):
 
 
 @pytest.fixture
+def seconds_are_schedules(monkeypatch):
+    """Let a second pass with each schedule, and none otherwise."""
+    now, skipped = [0.0], worker.Worker._skipped
+
+    def tick(*arguments):
+        now[0] += 1
+        return skipped(*arguments)
+
+    names = "time", "monotonic", "perf_counter", "process_time"
+    clock = SimpleNamespace(**dict.fromkeys(names, lambda: now[0]))
+    monkeypatch.setattr(worker.Worker, "_skipped", tick)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.CHUNK_S", 100)
+    monkeypatch.setattr("paxos_des.support.time_limit.monotonic", clock.monotonic)
+    for module in ("fuzz", "worker", "safety_search"):
+        monkeypatch.setattr(f"paxos_des.search.fuzzing.{module}.time", clock)
+
+
+@pytest.fixture
 def restored_import_path(monkeypatch):
     """Loading a protocol adds its folder to `sys.path`, and two experiments have a `raft.py`."""
     monkeypatch.setattr(sys, "path", sys.path.copy())
@@ -105,28 +128,6 @@ def paused_collector():
     gc.disable()
     yield
     gc.enable()
-
-
-@pytest.fixture(scope="session")
-def collected_files():
-    return {str(item.path) for item in COLLECTED}
-
-
-@pytest.fixture(scope="module", autouse=True)
-def _without_other_test_files(request, collected_files):
-    """Count other test files as a user's code only if they define the protocol, as if this file ran
-    alone. Each new scenario looks at all names in that code.
-    """
-    others, find_all = collected_files - {str(request.path)}, user_code._user_modules
-
-    @lru_cache(maxsize=4)
-    def find(homes, imported):
-        found = find_all(homes, imported).items()
-        return {file: one for file, one in found if file not in others or one.__name__ in homes}
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(user_code, "_user_modules", find)
-        yield
 
 
 @pytest.fixture(autouse=True)

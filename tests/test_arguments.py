@@ -18,6 +18,7 @@ from paxos_des.paxos import MULTI_PAXOS, Acceptor, mutant_named, register_mutant
 from paxos_des.search import explore, fuzz
 from paxos_des.testing import LiveCluster, UntestedWarning
 
+pytestmark = pytest.mark.smoke
 DUEL = Scenario.named("duel")
 
 

@@ -1,9 +1,12 @@
-"""CI runs every test."""
+"""Every test is in a tier, and CI reports every stage that fails."""
 
+import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
+import sys
 from argparse import ArgumentParser
 from collections import defaultdict
 
@@ -15,21 +18,29 @@ OPTIONS.add_argument("paths", nargs="*")
 OPTIONS.add_argument("-m", dest="markers")
 OPTIONS.add_argument("--ignore", action="append", default=[])
 # These select nothing. Any other option is refused, as it might.
-for flag in ("-q", "--strict-markers"):
-    OPTIONS.add_argument(flag, action="store_true")
-for option in ("-n", "--dist", "--durations", "--import-mode"):
-    OPTIONS.add_argument(option)
+OPTIONS.add_argument("-q", action="store_true")
+OPTIONS.add_argument("--jobs")
+(STAGES,) = map(str.split, re.findall(r"(?m)^stages=\((.*)\)$", (ROOT / ".ci/run").read_text()))
+COLLECT = """
+import json, sys, pytest
+
+class Plugin:
+    def pytest_collection_finish(self, session):
+        tests = [[one.nodeid, [mark.name for mark in one.iter_markers()]] for one in session.items]
+        print(json.dumps(tests))
+
+sys.exit(pytest.main(["--collect-only", "-qqq", "--snapshot-warn-unused", "tests"], [Plugin()]))
+"""
 
 
-def calls_of_pytest():
-    """Return the arguments of each call of pytest in the stages of CI."""
-    script = (ROOT / ".ci/run").read_text(encoding="utf-8")
-    stages, beside = re.findall(r"(?m)^(?:stages|beside)=\((.*)\)$", script)
-    command = ["make", "--dry-run", *stages.split(), *beside.split()]
+def calls_of_pytest(targets):
+    """Return the arguments of each call of pytest in some targets of the Makefile."""
+    command = ["make", "--dry-run", *targets]
     printed = subprocess.check_output(
         command, cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True
     )
-    return list(map(shlex.split, re.findall(r"python -m pytest (.*)", printed)))
+    calls = re.findall(r"python -m pytest (.*)", printed.replace("\\\n", ""))
+    return [OPTIONS.parse_intermixed_args(shlex.split(call)) for call in calls]
 
 
 def is_selected(call, path, markers):
@@ -41,18 +52,78 @@ def is_selected(call, path, markers):
     return is_marked and is_in(call.paths or ["tests"]) and not is_in(call.ignore)
 
 
-@pytest.mark.smoke
-def test_a_stage_of_ci_selects_each_collected_test(collected, pytestconfig):
-    usual = pytestconfig.getini("addopts")
-    calls = [OPTIONS.parse_intermixed_args([*usual, *own]) for own in calls_of_pytest()]
-    kinds = {
-        (test.path, frozenset(marker.name for marker in test.iter_markers())): test.nodeid
-        for test in collected
+@pytest.fixture(scope="module")
+def kinds():
+    """One test for each file and set of markers."""
+    printed = subprocess.check_output([sys.executable, "-c", COLLECT], cwd=ROOT, text=True)
+    (tests,) = re.findall(r"(?m)^\[\[.*", printed)
+    return {
+        (ROOT / name.partition("::")[0], frozenset(markers)): name
+        for name, markers in json.loads(tests)
     }
 
-    left_out = [
-        name for kind, name in kinds.items() if not any(is_selected(one, *kind) for one in calls)
-    ]
 
-    assert kinds
-    assert left_out == []
+def selected(kinds, *targets):
+    calls = calls_of_pytest(targets)
+    return {name for kind, name in kinds.items() if any(is_selected(one, *kind) for one in calls)}
+
+
+def marked(kinds, *markers):
+    return {name for (_, own), name in kinds.items() if not own.isdisjoint(markers)}
+
+
+def test_ci_runs_every_test_that_is_not_marked_for_a_later_tier(kinds):
+    assert selected(kinds, *STAGES) == {*kinds.values()} - marked(kinds, "quality", "nightly")
+    assert selected(kinds, "quality") == marked(kinds, "quality") != set()
+    assert selected(kinds, "real-time") == marked(kinds, "nightly") != set()
+
+
+def test_the_oldest_python_runs_the_tests_that_are_marked_for_it(kinds):
+    expected = marked(kinds, "smoke", "interpreter", "spawn", "compare")
+
+    assert selected(kinds, "oldest") >= expected - marked(kinds, "quality", "nightly", "extras")
+
+
+def test_make_test_has_tests_of_every_package_and_of_the_main_uses(kinds):
+    packages = {file.parent.name for file in ROOT.glob("paxos_des/*/__init__.py")}
+
+    tested = {re.split("/|::", name)[1] for name in selected(kinds, "test")}
+
+    assert tested >= {*packages, "test_main_uses.py"}
+
+
+@pytest.fixture
+def run_ci(tmp_path):
+    """Run the real script with a Makefile in which two stages fail."""
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    rules = "newest slow oldest:\n\t@echo ran $@\ntest browser:\n\t@echo ran $@; false\n"
+    (tmp_path / "Makefile").write_text(rules)
+    for program in ("chromium", "npm"):  # so that they are not installed
+        (tmp_path / program).touch(0o755)
+
+    def run(*stages):
+        environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+        command = [tmp_path / ".ci/run", *stages]
+        return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+
+    return run
+
+
+def test_all_stages_run_and_the_failed_ones_are_reported_together(run_ci):
+    done = run_ci()
+
+    assert (done.returncode, re.findall(r"ran (?!newest)(\w+)", done.stdout)) == (1, STAGES)
+    assert done.stdout.endswith(".ci/run test browser\n")
+
+
+def test_one_stage_can_be_repeated(run_ci):
+    done = run_ci("slow")
+
+    assert (done.returncode, re.findall(r"ran (\w+)", done.stdout)) == (0, ["newest", "slow"])
+
+
+def test_an_unknown_stage_is_rejected_before_any_stage_runs(run_ci):
+    done = run_ci("slow", "slwo")
+
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "unknown stage 'slwo'" in done.stderr

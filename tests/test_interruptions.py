@@ -30,7 +30,10 @@ from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sweep import sweep
 from paxos_des.testing import LiveCluster, assert_safe, runs
 
-pytestmark = pytest.mark.skipif(not hasattr(signal, "SIGUSR1"), reason="needs signals of POSIX")
+pytestmark = [
+    pytest.mark.interpreter,
+    pytest.mark.skipif(not hasattr(signal, "SIGUSR1"), reason="needs signals of POSIX"),
+]
 
 
 class Trigger:

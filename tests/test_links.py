@@ -9,6 +9,7 @@ import pytest
 from markdown_it import MarkdownIt
 from pages import ROOT
 
+pytestmark = pytest.mark.smoke
 FOLDERS = (".ci", "docs", "experiments", "notebooks", "paxos_des", "tests")
 
 

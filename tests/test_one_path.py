@@ -20,6 +20,7 @@ from paxos_des.scenario.protocol.definition import ProtocolDefinition, ProtocolS
 from paxos_des.scenario.protocols import registered
 from paxos_des.sweep import sweep
 
+pytestmark = pytest.mark.smoke
 DUEL = Scenario.named("duel")
 
 

@@ -52,6 +52,8 @@ def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> 
     folds = page.evaluate("items.filter((item) => typeof item !== 'number').length")
     others = page.locator("button:visible, input:visible, select:visible, summary").count()
     others -= page.locator("#rows button").count()
+    # After scrolling, the first Tab of some Chromium versions lands in the middle of the page.
+    page.evaluate("document.body.tabIndex = -1; document.body.focus()")
 
     names = names_by_tab(page)
 

@@ -22,6 +22,7 @@ from paxos_des.search import Failure
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
 
+pytestmark = pytest.mark.smoke
 CHECK = "exactly-once"
 
 

@@ -10,6 +10,7 @@ from paxos_des.paxos.messages import Accept
 from paxos_des.paxos.types import Ballot, Command, Vote
 from paxos_des.sim.events import CrashEvent, RestartEvent
 
+pytestmark = pytest.mark.smoke
 A0, A1, A2 = ACCEPTORS
 L0, L1 = LEADERS
 X, Y = command(0), command(1)

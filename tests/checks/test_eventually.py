@@ -6,7 +6,7 @@ import warnings
 
 import pytest
 from converging import BUGS, Counter, Gossip, Register, Ring, TellsOnce, converged
-from fixes import Bug, assert_needs_its_bug, find
+from fixes import Bug, assert_needs_its_bug, saved_and_searched
 from hypothesis import given, settings
 from hypothesis.stateful import run_state_machine_as_test
 from shell import ROOT, assert_refuses, in_process
@@ -510,6 +510,7 @@ def test_a_sweep_saves_the_failure():
     assert json.loads(table["failure"][0])["scenario"]["default_seed"] is not None
 
 
+@pytest.mark.quality
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_hypothesis_finds_a_bug_and_passes_its_twin():
     def check(kind):
@@ -540,7 +541,8 @@ def test_correct_protocols_converge(kind, name):
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("kind", [Ring, *sized(ci=[*BUGS][:1], full=BUGS)])
-def test_a_bug_shrinks_to_a_small_failure_that_passes_after_the_fix(kind):
+@saved_and_searched
+def test_a_bug_shrinks_to_a_small_failure_that_passes_after_the_fix(find, kind):
     failure = find(Bug(preset("lasting" if kind is Ring else "own", kind), kind.__base__))
 
     assert failure.check == "converged"

@@ -7,6 +7,7 @@ from shell import in_process
 
 from paxos_des.checks.histories.calls import VERBS
 
+pytestmark = pytest.mark.smoke
 # Each case has the model, the first operations of a sequential history, a valid last operation and
 # an invalid one. An operation is its name, its argument, and its result if that is different.
 CASES = {

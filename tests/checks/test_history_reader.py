@@ -3,7 +3,6 @@
 import json
 import random
 from pathlib import Path
-from time import process_time
 from typing import Any
 
 import msgspec
@@ -15,7 +14,7 @@ from shell import CODES, in_process, mutations
 from paxos_des import InputError, Scenario, simulate
 from paxos_des.checks.history_reader import read_history
 from paxos_des.checks.linearizability.checker import check_linearizability
-from paxos_des.checks.linearizability.search import ClientOperation
+from paxos_des.checks.linearizability.search import ClientOperation, Search
 
 LOG = """\
 INFO  jepsen.util - 0\t:invoke\t:write\t1
@@ -105,12 +104,20 @@ def test_results_that_nobody_saw_are_judged_as_by_brute_force() -> None:
     assert len(verdicts) == 2 * len(MODELS)
 
 
-def test_a_violation_is_explained_soon_although_many_outcomes_are_unknown() -> None:
-    for seed in (4, 113):  # without a limit, these take 3 and 8 seconds
+def test_a_violation_is_explained_soon_although_many_outcomes_are_unknown(monkeypatch) -> None:
+    steps, run = [], Search.run
+
+    def counted(*arguments):
+        found = run(*arguments)
+        steps.append(found.steps)
+        return found
+
+    monkeypatch.setattr(Search, "run", counted)
+    for seed in (4, 113):
         history = busy_register(random.Random(seed), 80)  # noqa: S311 - histories, no secrets
-        began = process_time()
+        steps.clear()
         result = check_linearizability(history, "register")
-        assert process_time() - began < 2
+        assert 0 < sum(steps) - result.steps < 20_000
         assert result.verdict == "violated"
 
 

@@ -9,6 +9,8 @@ from sizes import sized
 
 from paxos_des.checks import read_history
 
+pytestmark = pytest.mark.smoke
+
 
 def sequential_history(seed, field):
     """Return events in time order, and whether every read returns the latest write."""

@@ -16,6 +16,7 @@ from paxos_des.paxos.types import Command
 from paxos_des.sim.events import LearnEvent, RecoverEvent
 from paxos_des.sim.trace import Trace
 
+pytestmark = pytest.mark.smoke
 A, B = command(0), command(1)
 FIRST, SECOND, THIRD = Ballot(1, 0), Ballot(1, 1), Ballot(2, 0)
 

@@ -2,12 +2,14 @@
 
 from collections.abc import Callable
 
+import pytest
 from checks.story import ACCEPTORS, LEADERS, Story, command
 
 from paxos_des.paxos.messages import Prepare, Request
 from paxos_des.paxos.types import Ballot
 from paxos_des.sim.events import CrashEvent, HealEvent, RestartEvent
 
+pytestmark = pytest.mark.smoke
 L0, L1 = LEADERS
 X = command(0)
 WITHIN_US = 1_000

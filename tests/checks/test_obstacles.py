@@ -9,6 +9,7 @@ from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import QuorumCheck
 
+pytestmark = pytest.mark.smoke
 PAXOS = Scenario(
     leaders=2, acceptors=3, heartbeat_interval="50ms", heartbeat_timeout="120ms", delay="1ms",
     retransmit_timeout="50ms", gap_timeout="100ms", catch_up_interval="100ms", requests=4,

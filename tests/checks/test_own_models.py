@@ -13,7 +13,7 @@ from uuid import UUID
 import msgspec
 import pytest
 from drawn_values import DIFFERENT, WRAPPERS
-from fixes import Bug, assert_needs_its_bug, find
+from fixes import Bug, assert_needs_its_bug, saved_and_searched
 from pages import DOCS, blocks
 from shell import assert_refuses, in_process
 from sizes import sized
@@ -416,7 +416,8 @@ OWN = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("retries", ["on", "off"])
-def test_a_duplicate_id_is_found_shrunk_explained_and_fixed(retries):
+@saved_and_searched
+def test_a_duplicate_id_is_found_shrunk_explained_and_fixed(find, retries):
     right = OWN.replace(protocol=Tickets, client_retries=retries)
     assert {simulate(right, seed=seed).verdict for seed in range(15)} == {"ok"}
 

@@ -7,6 +7,7 @@ from syrupy.assertion import SnapshotAssertion
 from paxos_des.paxos.messages import Accept, Nack, Promise
 from paxos_des.paxos.types import Ballot, Vote
 
+pytestmark = pytest.mark.smoke
 LEADER = LEADERS[1]
 VOTES = (Vote(0, Ballot(1, 0), command(0)), Vote(0, Ballot(1, 1), command(1)))
 

@@ -9,7 +9,7 @@ from gzip import decompress
 from typing import NamedTuple
 
 import pytest
-from fixes import Bug, assert_needs_its_bug, find
+from fixes import Bug, assert_needs_its_bug, saved_and_searched
 from hypothesis import given, settings
 from programs import scenario_of
 from shell import assert_refuses, in_process
@@ -246,7 +246,8 @@ class ReusesIndexes(OwnLogs):
 
 
 @pytest.mark.usefixtures("few_similar_runs")
-def test_a_bug_in_one_of_several_logs_is_found_shrunk_and_fixed():
+@saved_and_searched
+def test_a_bug_in_one_of_several_logs_is_found_shrunk_and_fixed(find):
     own = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])
     assert {simulate(own.replace(protocol=OwnLogs), seed=seed).verdict for seed in range(15)} == {
         "ok"

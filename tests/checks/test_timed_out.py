@@ -12,6 +12,8 @@ from paxos_des.cli.main import main
 from paxos_des.paxos.types import Command
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
 
+pytestmark = pytest.mark.smoke
+
 
 class FinishesLate(Node):
     """Answers no write, and executes it after the next read, as in CASSANDRA-12126."""

@@ -4,6 +4,7 @@ import json
 import re
 from itertools import combinations
 
+import pytest
 from drawn_values import DIFFERENT
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -19,6 +20,7 @@ from paxos_des.report.value_text import as_json, describe_data, describe_name, f
 from paxos_des.sim.choices import Choice, ChoiceKey
 from paxos_des.sim.describe import describe, describe_between, describe_message
 
+pytestmark = pytest.mark.smoke
 PARTS = (1, "1", -1, "-1", True, "True", None, "None", "", "''", "x", "x 1", (), "[]", (1,), ("1",))
 operations = st.lists(st.sampled_from(PARTS), max_size=3).map(lambda parts: ("do", *parts))
 

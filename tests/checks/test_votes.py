@@ -1,11 +1,13 @@
 """The checks of voted values see every new value, even after one is chosen in the slot."""
 
+import pytest
 from checks.story import HIGH, LOW, Story, command
 
 from paxos_des.names import acceptor_name
 from paxos_des.paxos.records import Promised
 from paxos_des.paxos.types import Ballot, Command, Value
 
+pytestmark = pytest.mark.smoke
 X, Y = command(0), command(1)
 ONE, TRUE = Command("client-0", 0, ("put", "x", 1)), Command("client-0", 0, ("put", "x", True))
 

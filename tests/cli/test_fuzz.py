@@ -193,6 +193,7 @@ def test_bad_input_is_refused_in_one_line(tmp_path: Path) -> None:
     assert_refuses("journal.jsonl was written with drop = 0.1", said)
 
 
+@pytest.mark.spawn
 def test_an_interrupt_at_a_terminal_ends_it_in_one_line_and_it_goes_on(tmp_path: Path) -> None:
     folder, journal = ("--out", str(tmp_path)), tmp_path / "journal.jsonl"
 

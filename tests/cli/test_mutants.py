@@ -9,6 +9,8 @@ from shell import assert_refuses, in_process
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.search.failures import Failure
 
+pytestmark = pytest.mark.smoke
+
 
 def test_mutants_are_listed_and_explained_with_their_code() -> None:
     lines = in_process("mutants")[1].splitlines()

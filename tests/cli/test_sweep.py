@@ -63,6 +63,7 @@ def test_it_prints_one_json_document(tmp_path: Path) -> None:
     assert Path(document["table"]).is_file()
 
 
+@pytest.mark.spawn
 def test_a_violated_check_leaves_a_failure_that_can_be_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -164,6 +165,7 @@ def test_missing_packages_are_named_in_one_sentence(tmp_path, monkeypatch):
     assert_refuses("pip install pandas scipy", said)
 
 
+@pytest.mark.spawn
 def test_an_interrupt_ends_it_in_one_line_and_keeps_what_is_finished(tmp_path: Path) -> None:
     points = tmp_path / "out" / "points"
 

@@ -7,6 +7,8 @@ from paxos_des.cluster.fault_steps import FaultSteps
 from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import fault
 
+pytestmark = pytest.mark.smoke
+
 
 @dataclass(frozen=True)
 class Ping:

@@ -10,6 +10,7 @@ from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import CompleteEvent, LearnEvent, RestartEvent
 from paxos_des.sim.trace import Trace
 
+pytestmark = pytest.mark.smoke
 L0, L1 = "leader-0", "leader-1"
 X, Y = (Command("client-0", number, ("put", "x", number)) for number in range(2))
 

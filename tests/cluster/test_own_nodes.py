@@ -19,6 +19,7 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, ScenarioError
 
+pytestmark = pytest.mark.interpreter
 ONE_BY_ONE = {"requests": 4, "max_in_flight": 1, "horizon": "20s"}
 
 

@@ -4,9 +4,12 @@ from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
 
+import pytest
 import stalls
 from failures import assert_explained
+from saved_failures import saved_failure
 from shell import ROOT
+from sizes import sized
 
 from experiments import one_screen_paxos, primary_backup
 from experiments.time_to_failure.run import BUGS, FILES, scenario_of
@@ -20,6 +23,7 @@ from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime
 from paxos_des.scenario.protocols import register
 from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.worker import shrink_within_budget
 
 FAILOVER = {
     "acceptors": 3, "requests": 4, "max_in_flight": 1, "heartbeat_interval": "50ms",
@@ -98,12 +102,25 @@ def mistake(name):
     return Bug(crashes.replace(protocol=roles, faults=(), requests=20), twin)
 
 
-def find(bug, first_seed=0, seeds=200_000):
+def searched(bug, first_seed=0, seeds=200_000):
     """Return the first failure of a search, shrunk."""
     checks = {} if bug.check is None else {"checks": (bug.check,)}
     report = fuzz(bug.scenario, range(first_seed, first_seed + seeds), max_failures=1, **checks)
     assert report.bugs, "the bug is not found"
     return report.bugs[0].failure
+
+
+def saved(bug, first_seed=0, seeds=200_000):
+    """Like `searched`, but start from the failure that the search found when it was saved."""
+    checks = {} if bug.check is None else {"checks": (bug.check,)}
+    failure = saved_failure(bug.scenario, range(first_seed, first_seed + seeds), **checks)
+    return shrink_within_budget(failure)[1].failure
+
+
+saved_and_searched = pytest.mark.parametrize(
+    "find", sized(ci=[saved, pytest.param(searched, marks=pytest.mark.quality)], full=[searched])
+)
+"""Gives a test the function `find`: CI starts from a saved failure, and `make quality` searches."""
 
 
 def fixed(failure, twin):

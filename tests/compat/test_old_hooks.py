@@ -19,6 +19,7 @@ from paxos_des.support.first_release import OLD_HOOKS
 from paxos_des.sweep.metrics import Meter, Window
 from paxos_des.testing import LiveCluster, scenarios
 
+pytestmark = pytest.mark.interpreter
 CALLS = Counter()
 ONCE = settings(derandomize=True, database=None, phases=["generate"])
 

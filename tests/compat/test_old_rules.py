@@ -20,6 +20,7 @@ from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import NOOP, Ballot
 from paxos_des.sim.events import DurableEvent, RecoverEvent, SendEvent
 
+pytestmark = pytest.mark.smoke
 OLD = {rule.key: rule.old for rule in CORRECTIONS}
 PEERS = {"nodes": 2, "requests": 0, "horizon": "60ms", "stop_when": "horizon"}
 PAXOS = {"acceptors": 3, "failed_acceptors": 0, "requests": 1, "delay": "1ms", "horizon": "60ms"}

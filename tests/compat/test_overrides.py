@@ -10,6 +10,7 @@ import pytest
 
 from paxos_des import Scenario, compat, simulate
 
+pytestmark = pytest.mark.interpreter
 RULES = {
     "old_choices",
     "old_mutants",

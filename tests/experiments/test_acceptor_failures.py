@@ -6,6 +6,7 @@ from math import inf, sqrt
 from pathlib import Path
 
 import pandas as pd
+import pytest
 from scipy.stats import t
 from sizes import sized
 from theory.independent import sweep_independently
@@ -15,6 +16,7 @@ from experiments.regions import ACCEPTORS, LEADER, latencies_us, latency_us, rou
 from paxos_des import Scenario, simulate
 from paxos_des.sweep import read_plan, sweep
 
+pytestmark = pytest.mark.quality
 FOLDER = Path(__file__).parents[2] / "experiments" / "acceptor-failures"
 SENT_AT_MS = (0, 200, 300, 400)
 MISSES_MAX = 6

@@ -19,6 +19,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.plan import Point, points_of
 
+pytestmark = pytest.mark.quality
 FOLDER = HERE / "adversarial-pump"
 
 

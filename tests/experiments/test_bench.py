@@ -15,6 +15,8 @@ from experiments.bench.stock import simulate_stock
 from experiments.bench.table import Result, missed, two_digits
 from paxos_des import Scenario, simulate
 
+pytestmark = pytest.mark.quality
+
 
 def test_the_quick_form_prints_every_row(
     capsys: pytest.CaptureFixture[str], tmp_path: Path

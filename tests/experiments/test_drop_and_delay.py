@@ -13,6 +13,7 @@ from experiments.make import HERE
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.plan import points_of
 
+pytestmark = pytest.mark.quality
 FOLDER = HERE / "drop-and-delay"
 PLAN = read_plan(FOLDER / "plan.toml")
 RATIO_MAX = 0.6

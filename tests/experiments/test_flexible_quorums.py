@@ -20,6 +20,7 @@ from experiments.quorums import answered
 from paxos_des import Scenario
 from paxos_des.sweep import read_plan, sweep
 
+pytestmark = pytest.mark.quality
 FOLDER = Path(__file__).parents[2] / "experiments" / "flexible-quorums"
 ACCEPTORS = 7
 DELAY_US = 20_000

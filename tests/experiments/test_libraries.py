@@ -65,6 +65,7 @@ def test_pysyncobj_survives_crashes_without_snapshots():
     assert {simulate(scenario, seed=seed).verdict for seed in range(8)} == {"ok"}
 
 
+@pytest.mark.nightly
 def test_both_writes_are_lost_without_the_simulator():
     command = [sys.executable, "experiments/pysyncobj/confirm.py"]
     assert subprocess.check_output(command, text=True, timeout=600).count("missing ['lost']") == 2
@@ -128,6 +129,7 @@ def test_a_repaired_pyraftlog_passes_the_saved_failure(repaired):
     assert output_of("-c", source, env=repaired) == "ok\n"
 
 
+@pytest.mark.nightly
 @needs_pyraftlog
 def test_pyraftlog_loses_an_entry_without_the_simulator_until_it_is_repaired(repaired):
     assert "missing ['lost']" in output_of("experiments/pyraftlog/confirm.py")

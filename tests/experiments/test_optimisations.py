@@ -131,6 +131,7 @@ def test_any_other_optimisation_breaks_no_classic_rule(pair):
     assert search(pair.keys(pair.safe), sized(ci=6, full=300)).bugs == ()
 
 
+@pytest.mark.quality
 @each_of(one_per(lambda pair: row_of(pair)["twin: safety"], FOUND_BY_SEARCH))
 def test_a_twin_is_found(pair):
     report = search(pair.keys(pair.twin), TWIN_SEEDS, pair.checks)
@@ -139,6 +140,7 @@ def test_a_twin_is_found(pair):
     assert row_of(pair)["twin: safety"].startswith(f"`{report.bugs[0].failure.check}`")
 
 
+@pytest.mark.quality
 @pytest.mark.snapshot
 def test_the_commands_of_the_page_do_what_it_says(tmp_path, pytestconfig):
     shutil.copytree(HERE, tmp_path / HERE.relative_to(ROOT))

@@ -5,7 +5,7 @@ import pytest
 from experiments.own_protocols.run import HERE, lines
 from experiments.time_to_failure.parts import PARTS, cells_of, scenario_named
 
-pytestmark = pytest.mark.usefixtures("restored_import_path")
+pytestmark = [pytest.mark.quality, pytest.mark.usefixtures("restored_import_path")]
 
 
 def test_the_benchmark_has_a_small_failure_and_rates():

@@ -37,6 +37,7 @@ def test_a_stable_leader_needs_one_round_trip_instead_of_two() -> None:
         assert row["per-slot"] / row["stable"] == pytest.approx(2, abs=0.05), acceptors
 
 
+@pytest.mark.quality
 def test_competing_stable_leaders_are_slower() -> None:
     plan = read_plan(FOLDER / "two-leaders.toml")
     plan["vary"]["requests_per_second"] = {

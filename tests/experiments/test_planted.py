@@ -11,6 +11,8 @@ from experiments.planted.mistakes import PROTOCOLS, edits_of, mistakes_of, repla
 from experiments.planted.trial import Limits, Outcome, Result, try_mistake
 from paxos_des.search import fuzz
 
+pytestmark = pytest.mark.quality
+
 
 def new_texts(body, name="on_message"):
     (method,) = ast.parse(f"def {name}(self):\n    {body}").body

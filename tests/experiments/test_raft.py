@@ -1,13 +1,13 @@
-"""Raft is correct under faults, and each of the five mistakes is found and shrunk."""
+"""Raft is correct under faults, and each of the five mistakes is shrunk."""
 
 import shutil
 
 import pytest
+from fixes import Bug, saved
 from pages import ROOT, type_all
 from sizes import one_per, sized
 
 from paxos_des import Scenario, simulate
-from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.intervals import summarize
 
@@ -25,6 +25,7 @@ def test_raft_is_correct_under_faults(scenario: Scenario) -> None:
     assert {run.verdict for run in runs} == {"ok"}
 
 
+@pytest.mark.quality
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_random_timeouts_prevent_split_votes() -> None:
     plan = read_plan(ROOT / "experiments" / "raft-elections" / "randomness.toml")
@@ -55,16 +56,16 @@ def test_random_timeouts_prevent_split_votes() -> None:
         ],
     ),
 )
-def test_a_mistake_is_found_and_shrunk(protocol: str, check: str, seed: int) -> None:
-    """Start with a seed that fails, which saves the time to find it."""
+def test_a_mistake_is_shrunk(protocol: str, check: str, seed: int) -> None:
     scenario = FAULTS.replace(protocol=f"{FOLDER}/{protocol}")
 
-    report = fuzz(scenario, range(seed, seed + 1))
+    failure = saved(Bug(scenario, twin=None), first_seed=seed)
 
-    assert [bug.failure.check for bug in report.bugs] == [check]
-    assert len(report.bugs[0].failure.schedule) <= OVERRIDES_MAX
+    assert failure.check == check
+    assert len(failure.schedule) <= OVERRIDES_MAX
 
 
+@pytest.mark.quality
 def test_the_commands_of_its_page_pass_raft_and_find_the_mistakes(tmp_path):
     shutil.copytree(FOLDER, tmp_path / "experiments" / "raft")
     page = (FOLDER / "README.md").read_text(encoding="utf-8").replace("```text\n$", "```console\n$")

@@ -41,6 +41,7 @@ def test_the_example_passes_the_default_search():
     assert fuzz(protocol=PROTOCOL, seeds=range(sized(ci=10, full=1_000)), jobs=1).verdict == "ok"
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize("bug", BUGS)
 def test_the_default_search_finds_a_planted_bug_that_replays(bug, tmp_path):
     protocol = with_bug(bug, tmp_path)

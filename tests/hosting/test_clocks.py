@@ -15,6 +15,8 @@ from programs import results_of, scenario_of
 
 from paxos_des import Program, simulate
 
+pytestmark = pytest.mark.smoke
+
 
 @pytest.mark.parametrize("is_hosted", [False, True])
 @pytest.mark.parametrize("name", ["time", "time_ns", "monotonic", "perf_counter_ns"])

@@ -35,7 +35,10 @@ from paxos_des import Program, simulate
 from paxos_des.cluster.run import require_simulated
 
 fcntl = pytest.importorskip("fcntl")
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the results are those of Linux")
+pytestmark = [
+    pytest.mark.smoke,
+    pytest.mark.skipif(sys.platform != "linux", reason="the results are those of Linux"),
+]
 
 
 class Things(ExitStack):

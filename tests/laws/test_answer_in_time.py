@@ -142,10 +142,7 @@ def test_shrink_keeps_a_failure_wherever_its_time_ends(clock, tmp_path):
         assert code or Failure.load(json.loads(printed)["file"]).replay().verdict == "violated"
 
 
-def test_a_continued_search_never_makes_a_saved_failure_larger(clock, tmp_path, monkeypatch):
-    # Modules that other tests have written count as changed code, so the search would start again.
-    monkeypatch.setattr(worker, "hashes_of", lambda _: {})
-
+def test_a_continued_search_never_makes_a_saved_failure_larger(clock, tmp_path):
     def size_after(runs):
         clock.runs, clock.late_from = 0, runs
         (bug,) = fuzz(protocol=MENCIUS, seeds=1, max_seconds=1000, folder=tmp_path).bugs

@@ -17,6 +17,7 @@ from wrong_calls import CALLS, VALUES, outcome, outcomes, run_of
 
 from paxos_des import Node, NotSimulatedError, Scenario
 
+pytestmark = pytest.mark.interpreter
 OF_PYTHON = re.compile(r"'Unset' object has no attribute|cannot pickle")
 """Python's own words are clear for these values, and for the methods of a dict or a list."""
 FAULTS = (

@@ -23,6 +23,7 @@ from paxos_des.testing import (
     runs,
 )
 
+pytestmark = pytest.mark.smoke
 BUG = "accept-below-promise"
 FILES = {"scenario": "s.toml", "failure": "f.json", "trace": "t.jsonl", "history": "h.edn"}
 RECORD = {"ClientId": 0, "Input": {"op": "put", "value": "1"}, "Call": 1, "Output": {}, "Return": 2}

@@ -9,6 +9,7 @@ import simpy
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.node.runtime import inbox
 
+pytestmark = pytest.mark.smoke
 A, B, C = KINDS = [NamedTuple(name, [("number", int)]) for name in "ABC"]
 
 

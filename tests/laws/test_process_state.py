@@ -14,6 +14,7 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.search import fuzz, replay_failure
 from paxos_des.support.text import InputWarning
 
+pytestmark = pytest.mark.interpreter
 CODE = """from paxos_des import Node
 class Member(Node):
     def on_start(self):

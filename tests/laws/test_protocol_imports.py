@@ -17,7 +17,7 @@ from paxos_des.scenario import protocol_files
 from paxos_des.search import replay_failure
 from paxos_des.support.text import InputWarning
 
-pytestmark = pytest.mark.usefixtures("few_similar_runs")
+pytestmark = [pytest.mark.interpreter, pytest.mark.usefixtures("few_similar_runs")]
 
 
 def verdict(protocol):

@@ -26,7 +26,7 @@ from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.sweep import sweep
 from paxos_des.testing import UntestedWarning, runs, scenarios
 
-pytestmark = pytest.mark.usefixtures("no_fresh_process")
+pytestmark = [pytest.mark.interpreter, pytest.mark.usefixtures("no_fresh_process")]
 
 SPELLINGS = "tests/common/spellings.py"
 SHORT = ["nemesis.until=500ms", "horizon=3s", "liveness_deadline=2s"]

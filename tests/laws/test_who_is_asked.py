@@ -10,6 +10,7 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.node.runtime.own_methods import groups_receiving_requests
 from paxos_des.testing import UntestedWarning
 
+pytestmark = pytest.mark.interpreter
 SOURCE = """
 from paxos_des import Node, Request
 class Ping: pass

@@ -1,5 +1,6 @@
 """The acceptor: a message in, the whole list of calls out."""
 
+import pytest
 from host import Send, Traced, Write, calls_of
 from roles import LEADERS, an_acceptor, state_of
 
@@ -7,6 +8,7 @@ from paxos_des.paxos.messages import Accept, Accepted, Nack, Prepare, Promise
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Command, Vote
 
+pytestmark = pytest.mark.smoke
 LEADER = "leader-1"
 LOW, MIDDLE, HIGH = Ballot(1, 1), Ballot(2, 0), Ballot(2, 1)
 VALUE = Command("client-0", 0, ("put", "x", 0))

@@ -12,6 +12,7 @@ from paxos_des.paxos.messages import Reply
 from paxos_des.paxos.replica import Replica
 from paxos_des.sweep import sweep
 
+pytestmark = pytest.mark.smoke
 BATCHED = Scenario(
     batch_size=4, batch_wait="5ms", requests=10, delay="1ms", state_machine="list",
     operations={"append": 1, "read": 1},

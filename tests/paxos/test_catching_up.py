@@ -21,6 +21,7 @@ from paxos_des.paxos.messages import (
 from paxos_des.paxos.types import Ballot
 from paxos_des.scenario.protocol.history import LeaderHistory
 
+pytestmark = pytest.mark.smoke
 BALLOT = Ballot(1, 2)
 LOOK = SetTimer(CATCH_UP, 500_000, 500_000)
 BEATS = SetTimer(BEAT, 1_000_000, 1_000_000)

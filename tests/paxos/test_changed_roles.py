@@ -12,6 +12,8 @@ from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.scenario.protocols import registered
 
+pytestmark = pytest.mark.smoke
+
 
 @dataclass(frozen=True)
 class Gossip:

@@ -12,6 +12,7 @@ from paxos_des.paxos.quorum import Majority
 from paxos_des.paxos.reconfiguration import Configuration, Configurations
 from paxos_des.paxos.types import Ballot, Command
 
+pytestmark = pytest.mark.smoke
 BALLOT, NEXT = Ballot(1, 1), Ballot(2, 1)
 NEW = ("acceptor-1", "acceptor-2", "acceptor-3")
 CHANGE = Command("client-9", 0, ("reconfigure", NEW))

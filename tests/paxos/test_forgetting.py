@@ -35,6 +35,7 @@ from paxos_des.scenario.protocol.history import (
     extend_history_hash,
 )
 
+pytestmark = pytest.mark.smoke
 LOW, HIGH = Ballot(1, 2), Ballot(2, 1)
 PEERS = ("leader-0", "leader-2")
 X, Y, Z = command(0), command(1), command(2)

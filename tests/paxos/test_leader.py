@@ -11,6 +11,7 @@ from paxos_des.paxos.messages import Heartbeat
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import Ballot
 
+pytestmark = pytest.mark.smoke
 NEXT_BEAT = SetTimer(BEAT, 1_000_000, 1_000_000)
 WAIT = SetTimer(SILENCE, 2_000_000, 2_000_000)
 

@@ -2,6 +2,7 @@
 
 from itertools import permutations
 
+import pytest
 from roles import command
 
 from paxos_des.names import acceptor_name
@@ -9,6 +10,7 @@ from paxos_des.paxos.learner import Learned, Learner
 from paxos_des.paxos.quorum import Grid, Majority
 from paxos_des.paxos.types import NOOP, Ballot
 
+pytestmark = pytest.mark.smoke
 LOW, HIGH = Ballot(1, 1), Ballot(2, 0)
 X = command(0)
 A, B, C = (acceptor_name(index) for index in range(3))

@@ -24,6 +24,7 @@ from paxos_des.paxos.records import Promised, Timer
 from paxos_des.paxos.replica import Applied
 from paxos_des.paxos.types import Ballot, Command
 
+pytestmark = pytest.mark.smoke
 BALLOT, HIGHER = Ballot(1, 1), Ballot(2, 2)
 READ = Command("client-1", 0, ("get", "x"))
 GRANT_RUNS = SetTimer(LEASE, 1_000, 1_000, is_steady=True)

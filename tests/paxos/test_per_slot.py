@@ -20,6 +20,7 @@ from paxos_des.paxos.messages import (
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Vote
 
+pytestmark = pytest.mark.smoke
 FIRST, SECOND = Ballot(1, 1), Ballot(2, 1)
 NACKED = Ballot(0, 2)
 """A ballot below all of the leader's: it goes on with its next round."""

@@ -10,6 +10,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, acceptor_name
 from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums
 
+pytestmark = pytest.mark.smoke
 Subset = frozenset[NodeId]
 SIZES = range(1, 7)
 SYSTEMS: list[Quorums] = [

@@ -11,6 +11,7 @@ from paxos_des.paxos.messages import Session, Snapshot
 from paxos_des.paxos.replica import Applied, Replica
 from paxos_des.paxos.types import NOOP, Command, Operation, Value
 
+pytestmark = pytest.mark.smoke
 CHAIN = "0" * 64
 
 

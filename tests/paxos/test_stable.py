@@ -1,5 +1,6 @@
 """A leader that runs phase 1 once for all slots."""
 
+import pytest
 from host import Send, SetTimer, Traced, Write, calls_of
 from roles import ACCEPTORS, a_leader, broadcasts, command
 
@@ -8,6 +9,7 @@ from paxos_des.paxos.messages import Accept, Accepted, Nack, Prepare, Promise, R
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Vote
 
+pytestmark = pytest.mark.smoke
 BALLOT, NEXT = Ballot(1, 1), Ballot(2, 1)
 X, Y, Z = command(0), command(1), command(2)
 

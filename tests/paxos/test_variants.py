@@ -263,9 +263,11 @@ def test_a_continued_search_tries_only_the_further_seeds_with_safety(tmp_path):
     assert {4, 7} <= set(counts)
 
 
+@pytest.mark.usefixtures("seconds_are_schedules")
 def test_the_search_with_safety_ends_with_the_time_of_the_user():
-    report = fuzz(protocol=SAFE, max_seconds=2, max_failures=1, shrink=False)
+    report = fuzz(protocol=SAFE, max_seconds=30, max_failures=1, shrink=False)
 
+    assert 0 < report.safety.schedules <= 30 - report.schedules
     assert (report.verdict, report.safety.verdict) == ("violated", "ok")
 
 

@@ -32,6 +32,7 @@ from paxos_des.support.version import NEWEST_TESTED_PYTHON
 from paxos_des.testing import engine
 from paxos_des.workers import fingerprint
 
+pytestmark = pytest.mark.smoke
 REFUSED_MODULES = {
     "_curses", "_curses_panel", "_dbm", "_gdbm", "_interpchannels", "_interpqueues",
     "_interpreters", "_multiprocessing", "_posixshmem", "_posixsubprocess", "_remote_debugging",

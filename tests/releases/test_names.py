@@ -22,6 +22,7 @@ from paxos_des.sim.choices import KINDS
 from paxos_des.sweep import read_plan
 from paxos_des.testing import ClusterMachine, LiveCluster, SafetyViolation
 
+pytestmark = pytest.mark.smoke
 RELEASES = [Path(__file__).with_name(commit) for commit in ("0139ed0", "9d8db074", "66b47dc7")]
 
 

@@ -19,6 +19,8 @@ from paxos_des.report.snapshots import snapshot_of
 from paxos_des.report.wording import Wording
 from paxos_des.search.failures import Failure
 
+pytestmark = pytest.mark.smoke
+
 
 class Forgetful(Node):
     def on_start(self):

@@ -10,6 +10,8 @@ import simpy
 from paxos_des.report.change_probe import ChangeProbe
 from paxos_des.report.snapshots import Copier, is_same
 
+pytestmark = pytest.mark.smoke
+
 
 @dataclass
 class Plain:

@@ -8,7 +8,7 @@ from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.sim.delays import Empirical, Quantiles
 
-pytestmark = pytest.mark.filterwarnings("error")
+pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
 
 WRITE = "4 KiB >>> . (ext4 /dev/vda 20.0 GiB): request="
 SUMMARY = """

@@ -8,6 +8,8 @@ from shell import in_process
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
 
+pytestmark = pytest.mark.smoke
+
 
 @pytest.mark.parametrize(
     ("preset", "setting", "said", "key", "left"),

@@ -8,7 +8,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.delay_syntax import format_delay, parse_delay
 from paxos_des.sim.delays import ALL, Empirical, Quantiles, quantile_function
 
-pytestmark = pytest.mark.filterwarnings("error")
+pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
 
 COUNTED = Empirical((1_000,) * 90 + (5_000,) * 6 + (20_000,) * 4)
 PERCENTILES = Quantiles(((0, 500), (0.5, 1_000), (0.999, 20_000), (1, 30_000)))

@@ -7,7 +7,7 @@ import pytest
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.latency_matrix import latency_matrix
 
-pytestmark = pytest.mark.usefixtures("paused_collector")
+pytestmark = [pytest.mark.smoke, pytest.mark.usefixtures("paused_collector")]
 
 NESTED = {"Rome": {"Rome": None, "ams": 60.5}, "ams": {"Rome": 61, "ams": 0}}
 PAIRS = [["Rome", "ams", 60.5], ["ams", "Rome", 61]]

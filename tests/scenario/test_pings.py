@@ -9,6 +9,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.delay_syntax import format_delay, parse_delay
 from paxos_des.sim.delays import Delay, Empirical
 
+pytestmark = pytest.mark.smoke
 LINUX = """PING example.org (192.0.2.7) 56(84) bytes of data.
 64 bytes from 192.0.2.7: icmp_seq=1 ttl=56 time=12.3 ms
 64 bytes from 192.0.2.7: icmp_seq=2 ttl=56 time=9.005 ms

@@ -12,6 +12,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.measured.matrix_file import read_round_trips
 from paxos_des.sim.delays import Constant, Delay
 
+pytestmark = pytest.mark.smoke
 MINE = """# two cities of mine, and one that is not used
 
 from, Rome, Oslo, "Rio, far"

@@ -7,7 +7,10 @@ from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.sim.delays import Empirical, Quantiles
 
-pytestmark = pytest.mark.filterwarnings("error::paxos_des.support.text.InputWarning")
+pytestmark = [
+    pytest.mark.smoke,
+    pytest.mark.filterwarnings("error::paxos_des.support.text.InputWarning"),
+]
 
 COUNTED = Empirical((1_000, 1_000, 1_000, 5_000))
 SINGLE = Empirical((1_000, 5_000))

@@ -11,6 +11,7 @@ from paxos_des.scenario.delay_syntax import parse_delay
 from paxos_des.scenario.measured.sample_columns import OF_LOG, UNRELATED, WEIGHTS
 from paxos_des.sim.delays import Empirical, Quantiles
 
+pytestmark = pytest.mark.smoke
 TIMES = [10.5, 13.3, 13.0, 11.0, 11.9, 11.8, 12.6, 13.1, 10.3, 10.1, 13.4, 12.8]
 LOG = Empirical(tuple(round(1_000 * one) for one in TIMES))
 WITH_GAP = [1, 2, 3, 4, 5, 7, 8, 9, 10, 11, 12, 13]

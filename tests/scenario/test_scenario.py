@@ -22,6 +22,7 @@ from paxos_des.sim.delays import (
     Uniform,
 )
 
+pytestmark = pytest.mark.smoke
 FULL = Scenario(
     name="everything",
     acceptors=6,

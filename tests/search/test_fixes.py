@@ -6,7 +6,16 @@ from typing import NamedTuple
 
 import pytest
 import stalls
-from fixes import MISTAKES, STALLS, assert_needs_its_bug, find, fixed, mistake, mutant, stall
+from fixes import (
+    MISTAKES,
+    STALLS,
+    assert_needs_its_bug,
+    fixed,
+    mistake,
+    mutant,
+    saved_and_searched,
+    stall,
+)
 from hypothesis import given, settings
 from sizes import one_per, one_per_check, sized
 
@@ -73,7 +82,8 @@ def steps_that_get_delayed_messages(run):
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", one_per_check(MUTANTS))
-def test_a_mutant_is_found_and_passes_after_its_fix(name):
+@saved_and_searched
+def test_a_mutant_is_found_and_passes_after_its_fix(find, name):
     bug, first_seed = mutant(name), sized(ci=FIRST_SEEDS.get(name, 0), full=0)
 
     assert_needs_its_bug(find(bug, first_seed), bug.twin)
@@ -81,7 +91,8 @@ def test_a_mutant_is_found_and_passes_after_its_fix(name):
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", sized(ci=MISTAKES_OF_EACH_PROTOCOL, full=MISTAKES))
-def test_a_mistake_is_found_and_passes_after_its_fix(name):
+@saved_and_searched
+def test_a_mistake_is_found_and_passes_after_its_fix(find, name):
     bug = mistake(name)
 
     assert_needs_its_bug(find(bug), bug.twin)
@@ -90,7 +101,8 @@ def test_a_mistake_is_found_and_passes_after_its_fix(name):
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("first_seed", sized(ci=[0], full=[0, 1_000_000, 2_000_000]))
 @pytest.mark.parametrize("kind", one_per(lambda kind: kind.__base__, STALLS))
-def test_a_stall_is_found_and_passes_after_its_fix(kind, first_seed):
+@saved_and_searched
+def test_a_stall_is_found_and_passes_after_its_fix(find, kind, first_seed):
     bug = stall(kind)
 
     assert_needs_its_bug(find(bug, first_seed), bug.twin)

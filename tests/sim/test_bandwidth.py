@@ -7,7 +7,7 @@ from enum import Enum
 from typing import NamedTuple
 
 import pytest
-from fixes import Bug, assert_needs_its_bug, find
+from fixes import Bug, assert_needs_its_bug, saved_and_searched
 from programs import scenario_of
 from sim import large_messages as large
 
@@ -211,7 +211,8 @@ BUGS = [
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("bug", BUGS, ids=["overtaken", "restarted", "elections"])
-def test_fuzz_finds_a_bug_that_needs_the_bandwidth(bug, tmp_path):
+@saved_and_searched
+def test_fuzz_finds_a_bug_that_needs_the_bandwidth(find, bug, tmp_path):
     find(bug, seeds=20).save(tmp_path / "failure.json")
     failure = Failure.load(tmp_path / "failure.json")
 

@@ -19,6 +19,7 @@ from paxos_des.sim.choices import (
     stream_id,
 )
 
+pytestmark = pytest.mark.smoke
 DELAYS = stream_id("delay", ("a", "b"))
 DROPS = stream_id("drop", ("a", "b"))
 SEEDS = (0, 1, 7, -1, 2**64, 10**30, -(10**30))

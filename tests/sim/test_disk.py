@@ -11,6 +11,7 @@ from paxos_des.sim.delays import Uniform
 from paxos_des.sim.describe import describe
 from paxos_des.sim.disk import MARKER_BYTES, CorruptDisk, DiskFaultModel
 
+pytestmark = pytest.mark.smoke
 FSYNC_US = 100
 BEFORE, BETWEEN = 49, 50
 """Just before the data are synced, and just after: the marker is on its way then."""

@@ -13,6 +13,7 @@ from paxos_des.sim.disk import DiskFaultModel
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.trace import Trace
 
+pytestmark = pytest.mark.smoke
 FSYNC_US = 20
 
 

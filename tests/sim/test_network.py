@@ -21,6 +21,7 @@ from paxos_des.sim.events import SendEvent
 from paxos_des.sim.network import LinkConfig
 from paxos_des.sim.trace import Recording
 
+pytestmark = pytest.mark.smoke
 FAST = Uniform(low_us=200, high_us=1_000)
 DELAYS: tuple[Delay, ...] = (
     FAST,

@@ -13,6 +13,7 @@ from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.scenario.protocols import registered
 from paxos_des.sim.environment import DeterministicEnvironment
 
+pytestmark = pytest.mark.smoke
 PAXOS = Scenario(
     leaders=2, acceptors=3, requests=1, disks="on", stop_when="horizon", horizon="1s",
     heartbeat_interval="50ms", heartbeat_timeout="120ms",

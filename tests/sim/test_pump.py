@@ -11,6 +11,7 @@ from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.trace import Trace
 
+pytestmark = pytest.mark.smoke
 WAIT_US = 100_000
 
 

@@ -29,6 +29,7 @@ from paxos_des.sim.events import (
 )
 from paxos_des.sim.trace import BLOCK, TRACE_FORMAT, TRACE_VERSION, Trace, TraceHeader
 
+pytestmark = pytest.mark.smoke
 HEADER = TraceHeader(
     TRACE_FORMAT, TRACE_VERSION, {"name": "custom"}, 7, (), "multi-paxos", ("agreement",)
 )

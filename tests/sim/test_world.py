@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from paxos_des.sim.environment import DeterministicEnvironment
 
+pytestmark = pytest.mark.smoke
 Steps = Generator[simpy.Event, Any, Any]
 
 

@@ -51,7 +51,7 @@ def test_a_damaged_file_is_read_or_refused(name, tmp_path):
 def test_files_are_read_and_written_without_what_only_posix_has(command, tmp_path):
     script = (
         "import os, signal, sys; sys.modules['fcntl'] = None; "
-        "del os.O_NONBLOCK, signal.SIGVTALRM, signal.setitimer; "
+        "del os.O_NONBLOCK, signal.SIGVTALRM, signal.setitimer; os.supports_dir_fd.clear(); "
         f"from paxos_des.cli.main import main; print('exit', main({command.split()}))"
     )
     done = subprocess.run(

@@ -8,6 +8,7 @@ from paxos_des import Scenario, simulate
 from paxos_des.support import time_limit as module
 from paxos_des.support.time_limit import TimeIsUp, seconds_left, time_limit
 
+pytestmark = pytest.mark.smoke
 KEYS = {
     "2009": {"requests": 20},
     "own": {"protocol": "experiments/own_protocols/caspaxos.py:Replica"},

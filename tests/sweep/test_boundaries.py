@@ -12,6 +12,7 @@ from paxos_des.sweep.measured_time import planned_points
 from paxos_des.sweep.service import Window, refuse_empty
 from paxos_des.sweep.trials import Trial
 
+pytestmark = pytest.mark.smoke
 SCENARIO = Scenario().with_given_keys(frozenset())
 
 

@@ -10,6 +10,7 @@ from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.sweep.plan import parse_vary, points_of, read_plan
 
+pytestmark = pytest.mark.smoke
 STEADY = Scenario.named("steady")
 
 

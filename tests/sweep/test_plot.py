@@ -10,6 +10,8 @@ from paxos_des.errors import InputError
 from paxos_des.sweep import sweep
 from paxos_des.sweep.plot import COLOURS, new_figure, plot_metric, plot_service, save
 
+pytestmark = pytest.mark.interpreter
+
 
 @pytest.fixture
 def table() -> pd.DataFrame:

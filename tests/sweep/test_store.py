@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 import pandas as pd
+import pytest
 from PIL import Image
 from shell import in_process
 
@@ -13,6 +14,7 @@ from paxos_des.sweep import sweep
 from paxos_des.sweep.plot import new_figure, plot_metric, save
 from paxos_des.sweep.provenance import provenance_of
 
+pytestmark = pytest.mark.interpreter
 SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 
 

@@ -20,6 +20,7 @@ from paxos_des.sweep import sweep
 from paxos_des.sweep.runner import Task, run_task
 from paxos_des.sweep.store import POINTS, TABLE
 
+pytestmark = pytest.mark.spawn
 SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 """A run takes a millisecond."""
 VARY = {"drop": [0, 0.05, 0.1]}

@@ -5,6 +5,7 @@ import pytest
 from paxos_des import Scenario, simulate
 from paxos_des.testing.examples import Example, example_of
 
+pytestmark = pytest.mark.smoke
 DUEL = Scenario.named("duel")
 
 

@@ -6,6 +6,8 @@ from hypothesis import Phase, given, settings
 from paxos_des import Node, Scenario
 from paxos_des.testing import SafetyViolation, UntestedWarning, runs
 
+pytestmark = pytest.mark.interpreter
+
 
 def never(nodes):
     assert not nodes

@@ -5,7 +5,7 @@ import time
 from bdb import BdbQuit
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given, settings, stateful
 from hypothesis import strategies as st
 
 from paxos_des import Node, Scenario, simulate
@@ -20,6 +20,7 @@ from paxos_des.testing import (
     runs,
 )
 
+pytestmark = pytest.mark.interpreter
 FEW = settings(database=None, derandomize=True, max_examples=8)
 
 
@@ -82,8 +83,10 @@ def test_quitting_while_a_run_is_shrunk_ends_the_test_at_once(abort):
 def test_a_machine_does_not_count_simulation_against_the_deadline(monkeypatch):
     clock, advance, steps = time.perf_counter, Simulation.advance, []
     monkeypatch.setattr(Simulation, "advance", lambda *given: steps.append(advance(*given)))
-    for module in (time, engine):
-        monkeypatch.setattr(module, "perf_counter", lambda: clock() + 1_000 * len(steps))
+    for module in (time, engine, stateful):
+        monkeypatch.setattr(
+            module, "perf_counter", lambda: clock() + 1_000 * len(steps), raising=False
+        )
 
     @settings(FEW, max_examples=1, stateful_step_count=3, deadline=100_000)
     class Machine(ClusterMachine):

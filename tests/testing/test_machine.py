@@ -108,6 +108,7 @@ def test_another_leader_takes_over_from_a_paused_primary():
     assert machine.cluster.to_run().stats.elections > before
 
 
+@pytest.mark.quality
 def test_a_bug_of_a_new_stable_leader_is_found():
     class Deaf(ClusterMachine):
         scenario = ClusterMachine.scenario.replace(

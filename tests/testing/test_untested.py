@@ -21,6 +21,7 @@ from paxos_des.testing import (
 )
 
 pytestmark = [
+    pytest.mark.interpreter,
     pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning"),
     pytest.mark.usefixtures("no_fresh_process"),
 ]

@@ -15,6 +15,8 @@ from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 from paxos_des.sweep.runner import sweep
 
+pytestmark = pytest.mark.spawn
+
 
 @pytest.fixture
 def forked_workers():
@@ -51,6 +53,7 @@ def rounds_of(scenario, seeds, strategy="coverage-guided"):
     return [len(range(one.start, min(one.stop, seeds.stop))) for one in rounds]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("requests", [2, 7, 13, 30, 100])
 def test_two_processes_get_about_half_of_a_thousand_seeds_each(requests):
     loads = [0, 0]

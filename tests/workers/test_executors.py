@@ -13,6 +13,8 @@ from paxos_des.errors import InputError
 from paxos_des.workers.dask_cluster import dask_executor
 from paxos_des.workers.pool import worker_pool
 
+pytestmark = pytest.mark.spawn
+
 
 class Idle(Executor):
     def submit(self, *_):
@@ -30,6 +32,7 @@ def empty_cluster():
         yield cluster
 
 
+@pytest.mark.smoke
 def test_an_interrupt_cancels_the_tasks_left_on_the_callers_executor():
     with pytest.raises(KeyboardInterrupt), worker_pool(abs, [], 1, Idle()) as submit:  # noqa: PT012
         futures = [submit(task) for task in range(3)]

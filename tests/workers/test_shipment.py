@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.spawn
 HELPER = """
 import dataclasses, enum, functools, threading, typing
 import msgspec

@@ -5,7 +5,7 @@ from collections import Counter
 from typing import NamedTuple
 
 import pytest
-from fixes import Bug, assert_needs_its_bug, find
+from fixes import Bug, assert_needs_its_bug, saved_and_searched
 from hypothesis import find as find_example
 from hypothesis import settings
 
@@ -231,7 +231,8 @@ class NeedsThird(Leaderless):
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("at", ["0us", "100us"])
-def test_a_bug_that_needs_a_certain_failed_node_is_found_shrunk_and_fixed(at):
+@saved_and_searched
+def test_a_bug_that_needs_a_certain_failed_node_is_found_shrunk_and_fixed(find, at):
     scenario = Scenario(
         protocol=NeedsThird, nodes=5, requests=6, failed_nodes=1, failed_order="random",
         failed_at=at, liveness_deadline="2s", horizon="3s", request_timeout="300ms",

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from fixes import Bug, assert_needs_its_bug, find
+from fixes import Bug, assert_needs_its_bug, saved_and_searched
 from hypothesis import given, settings
 from shell import assert_refuses, in_process
 from sizes import sized
@@ -328,7 +328,8 @@ def test_wrong_values_are_refused(says, setting):
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(("bug", "faults"), [(WaitsForAll, 1), (OneBackup, 1), (NotReallyAlone, 2)])
-def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(bug, faults):
+@saved_and_searched
+def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(find, bug, faults):
     failure = find(Bug(LASTING.replace(protocol=bug), bug.__base__), seeds=50)
 
     assert failure.check == "liveness"
@@ -338,7 +339,8 @@ def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(bug, fau
 
 
 @pytest.mark.usefixtures("few_similar_runs")
-def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
+@saved_and_searched
+def test_shrinking_keeps_all_nodes_until_the_cluster_has_started(find):
     failure = find(Bug(with_keys(LASTING, StaysTogether, drop=0), StartsTogether), seeds=50)
 
     assert_needs_its_bug(failure, StartsTogether)

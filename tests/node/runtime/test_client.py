@@ -13,6 +13,7 @@ from paxos_des.paxos.messages import Redirect, Reply, Request
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import Command
 
+pytestmark = pytest.mark.smoke
 X, Y, Z = (command(sequence) for sequence in range(3))
 ARRIVING = SetTimer(ARRIVAL_TIMER, 10, 50)
 LATER = SetTimer(RETRY_TIMER, 2_000_000, 2_000_000)

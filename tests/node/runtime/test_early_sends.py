@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from fixes import Bug, assert_needs_its_bug, find
+from fixes import Bug, assert_needs_its_bug, saved_and_searched
 from node.runtime import early_nodes
 from programs import scenario_of
 from sizes import sized
@@ -211,7 +211,8 @@ def test_the_checks_of_paxos_object_only_to_what_has_to_wait():
         ("RepliesBeforeMajority", "EarlyReply", ""),
     ],
 )
-def test_fuzz_finds_the_bug_and_names_the_lost_write(name, twin, sent):
+@saved_and_searched
+def test_fuzz_finds_the_bug_and_names_the_lost_write(find, name, twin, sent):
     bug = Bug(OWN.replace(protocol=getattr(early_nodes, name)), getattr(early_nodes, twin))
 
     stored = Path(__file__).with_name("failures") / f"{name}.json"

@@ -16,6 +16,7 @@ import pytest
 
 from paxos_des import Scenario, simulate, with_deliveries
 
+pytestmark = pytest.mark.smoke
 FOLDER = Path(__file__).parent
 FILES = sorted(FOLDER.glob("*.txt"))
 COMMON = {

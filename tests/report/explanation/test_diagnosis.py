@@ -10,6 +10,8 @@ from failures import assert_explained
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.paxos import Leader
 
+pytestmark = pytest.mark.smoke
+
 
 def run_of(protocol, **keys):
     usual = {"nodes": 1, "requests": 1, "delay": "1ms", "horizon": "1s", "request_timeout": "10ms"}

@@ -21,6 +21,8 @@ from paxos_des import Node, Scenario
 from paxos_des.errors import InputError
 from paxos_des.search.exploring import explore
 
+pytestmark = pytest.mark.smoke
+
 
 class Offer(NamedTuple):
     value: int

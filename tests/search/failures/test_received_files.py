@@ -14,6 +14,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.failures.tokens import token_of
 from paxos_des.testing.failures import assert_fixed
 
+pytestmark = pytest.mark.interpreter
 MARK = Path("IMPORTED")
 GUEST = """
 from pathlib import Path

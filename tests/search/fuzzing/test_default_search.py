@@ -87,6 +87,7 @@ class Unchanged(Acceptor):
     pass
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize(
     "protocol", [CountsAnySlot, "volatile-vote", "applies-out-of-order", "float-majority"]
 )
@@ -107,6 +108,7 @@ def test_a_variant_that_stops_misses_a_drawn_deadline(protocol):
     assert bug.failure.check == "liveness"
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize("name", sorted({*one_per_check(MUTANTS)} - {"refuses-higher-accept"}))
 def test_a_built_in_bug_is_found_without_its_scenario(name):
     assert fuzz(protocol=name, seeds=1_500, **FIND).verdict == "violated"

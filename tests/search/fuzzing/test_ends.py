@@ -2,7 +2,6 @@
 
 import json
 from itertools import count
-from types import SimpleNamespace
 
 import pytest
 from fuzzing import BROKEN, summary
@@ -18,24 +17,6 @@ DUEL = Scenario.named("duel")
 BUG = ("fuzz", "duel", "--protocol", "accept-below-promise", "--check", "agreement", "--json")
 
 
-@pytest.fixture
-def seconds_are_schedules(monkeypatch):
-    """Let a second pass with each schedule, and none otherwise."""
-    now, skipped = [0.0], Worker._skipped
-
-    def tick(*arguments):
-        now[0] += 1
-        return skipped(*arguments)
-
-    names = "time", "monotonic", "perf_counter", "process_time"
-    clock = SimpleNamespace(**dict.fromkeys(names, lambda: now[0]))
-    monkeypatch.setattr(Worker, "_skipped", tick)
-    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.CHUNK_S", 100)
-    monkeypatch.setattr("paxos_des.support.time_limit.monotonic", clock.monotonic)
-    for module in ("fuzz", "worker"):
-        monkeypatch.setattr(f"paxos_des.search.fuzzing.{module}.time", clock)
-
-
 @pytest.mark.usefixtures("seconds_are_schedules")
 def test_a_search_goes_on_until_its_time_is_up_and_can_be_continued(tmp_path):
     first, second = (fuzz(DUEL, max_seconds=7, folder=tmp_path) for _ in range(2))
@@ -49,7 +30,6 @@ def test_a_search_goes_on_until_its_time_is_up_and_can_be_continued(tmp_path):
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_the_limit_ends_shrinking_and_a_later_search_finishes_it(monkeypatch, tmp_path, jobs):
     monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.LAST_SHRINK_S", 0)
-    monkeypatch.setattr("paxos_des.support.time_limit._CLOSING_S", 600)  # workers start slowly
     keys = {"checks": ["agreement"], "folder": tmp_path, "max_failures": 1}
     (cut,) = fuzz(
         BROKEN, range(9), strategy="random-delays", max_seconds=1e-9, jobs=jobs, **keys

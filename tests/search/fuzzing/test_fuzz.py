@@ -152,6 +152,7 @@ def test_the_schedule_is_saved_with_a_failure_as_a_strategy_may_learn(
     assert learner.tried == list(range(20))  # no seed was run again to get its schedule
 
 
+@pytest.mark.spawn
 def test_two_processes_report_the_same_as_one() -> None:
     one, two = (
         fuzz(BROKEN, range(500), strategy="random-delays", checks=CHECKS, jobs=jobs, max_failures=1)
@@ -163,6 +164,7 @@ def test_two_processes_report_the_same_as_one() -> None:
     assert one.schedules < 50
 
 
+@pytest.mark.spawn
 def test_the_death_of_a_worker_process_is_reported() -> None:
     parent = os.getpid()
 

@@ -164,6 +164,7 @@ if __name__ == "__main__":
 """
 
 
+@pytest.mark.spawn
 def test_continues_after_sigkill(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Its worker processes end too: otherwise, `subprocess.run` would wait for their output."""
     monkeypatch.undo()

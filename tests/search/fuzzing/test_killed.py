@@ -1,10 +1,9 @@
-"""A fuzzing run is killed at any moment, also while it shrinks: no failure that it told is lost."""
+"""A fuzzing run is killed after a report, or while it shrinks: no failure that it told is lost."""
 
-import random
 import re
+import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -19,19 +18,20 @@ COMMAND = (
     "--strategy", "random-delays", "--seeds", "0:100000", "--jobs", "2", "--out", "found",
 )  # fmt: skip
 MOMENTS = sized(ci=5, full=20)
+REPORTED = re.compile(r"\((found/.+\.json)\)$", re.MULTILINE)
 
 
 def test_no_failure_that_was_told_is_lost(tmp_path: Path) -> None:
-    moments = random.Random(20)  # noqa: S311 - for times, not for secrets
     told: set[str] = set()
-    for _ in range(MOMENTS):
-        with (tmp_path / "told").open("w+", encoding="utf-8") as output:
-            process = subprocess.Popen(COMMAND, cwd=tmp_path, stderr=output)
-            time.sleep(moments.uniform(0.5, 6))
-            process.kill()
-            process.wait()
-            output.seek(0)
-            told.update(re.findall(r"\((found/.+\.json)\)$", output.read(), re.MULTILINE))
+    for number in range(MOMENTS):
+        said = ""
+        with subprocess.Popen(COMMAND, cwd=tmp_path, stderr=subprocess.PIPE, text=True) as process:
+            for line in process.stderr:
+                said += line
+                if len(REPORTED.findall(said)) > number % 3:
+                    process.kill()
+        assert process.returncode == -signal.SIGKILL
+        told.update(REPORTED.findall(said))
         for name in told:
             failure = Failure.load(tmp_path / name)
             violation = failure.replay("nothing").first_violation

@@ -166,6 +166,7 @@ class RefusesOnce(RefusesRarely):
     quiet_s = 10**6
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize(
     ("correct", "twin", "check"),
     [

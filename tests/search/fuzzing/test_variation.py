@@ -93,6 +93,7 @@ def test_faults_last_up_to_half_of_a_deadline_and_a_low_limit_is_named(keys, lon
     assert "over 500ms" in next(untried_long_faults(scenario, "random-delays"))
 
 
+@pytest.mark.quality
 def test_a_stall_after_a_long_fault_is_found_and_its_twin_passes():
     (bug,) = fuzz(LASTING.replace(protocol=Evicts), range(100), max_failures=1, shrink=False).bugs
 

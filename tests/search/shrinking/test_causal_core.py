@@ -7,6 +7,7 @@ from functools import cache
 from itertools import count, islice
 from pathlib import Path
 
+import pytest
 from sizes import sized
 
 from paxos_des.cluster.run import simulate
@@ -208,6 +209,7 @@ def test_a_script_skips_events_that_cannot_happen() -> None:
     assert script.next_event([EnabledEvent(1, "timer", "a", "", None, -1)] * 0, frozenset()) is None
 
 
+@pytest.mark.quality
 def test_nearly_all_failing_seeds_have_the_smallest_core() -> None:
     seeds = sized(ci=20, full=200)
     for check, size in SIZES.items():

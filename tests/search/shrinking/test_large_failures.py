@@ -111,6 +111,7 @@ def crash(at, duration="5ms"):
     return {"at": at, "crash": "node-0", "duration": duration}
 
 
+@pytest.mark.quality
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("transport", ["datagram", "ordered"])
 def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(transport):

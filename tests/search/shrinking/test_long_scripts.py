@@ -10,6 +10,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.shrinking.pass_order import FEW
 from paxos_des.search.shrinking.shrink import shrink
 
+pytestmark = pytest.mark.quality
 CLUSTER = {
     "acceptors": 3, "leaders": 2, "clients": 2, "requests": 0, "state_machine": "kv",
     "phase1": "stable", "heartbeat_interval": "10ms", "heartbeat_timeout": "uniform 25ms 40ms",

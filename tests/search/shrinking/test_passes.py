@@ -2,6 +2,7 @@
 smaller.
 """
 
+import pytest
 from fault_tables import fault_table
 
 from paxos_des import Scenario
@@ -28,6 +29,7 @@ from paxos_des.search.shrinking.scenario_passes import (
 )
 from paxos_des.sim.choices import Answer, Choice, ChoiceKey, Kind
 
+pytestmark = pytest.mark.smoke
 DUEL = Scenario.named("duel")
 ACCEPT = '{"type":"Accept","slot":4,"ballot":[2,1]}'
 LINK = ("leader-1", "acceptor-2")

@@ -25,6 +25,7 @@ def stall_of(protocol, seed):
     return with_default_seed(Failure.of(scenario, run.schedule, "liveness", {"seed": seed}))
 
 
+@pytest.mark.quality
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(
     ("protocol", "seed"), [(NeverCatchesUp, 4), *sized(ci=[], full=[(AcknowledgesOnce, 2)])]

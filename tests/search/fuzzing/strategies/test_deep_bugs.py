@@ -53,6 +53,7 @@ class FailsOverwritten(Quiet):
 ONCE = OWN.replace(protocol=Quiet, nodes=5, client_retries="off")
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize("retries", ["on", "off"])
 def test_at_most_a_twentieth_of_the_schedules_answer_nothing(retries):
     report = fuzz(ONCE.replace(client_retries=retries), sized(ci=40, full=1_000))
@@ -61,6 +62,7 @@ def test_at_most_a_twentieth_of_the_schedules_answer_nothing(retries):
     assert report.unknown <= report.schedules / 20
 
 
+@pytest.mark.quality
 def test_a_node_is_often_cut_off_with_the_one_before_it():
     search, with_rival = StepFaults(ONCE, CHECKS), []
     for seed in range(60):
@@ -80,6 +82,7 @@ def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
     assert {search.try_short(one).scenario.request_timeout_us for one in range(4)} == {200_000}
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize(
     ("correct", "bug"),
     [(ONCE, FailsOverwritten), (OWN.replace(protocol=f"{VR}:Replica"), f"{VR}:PaperRecovery")],

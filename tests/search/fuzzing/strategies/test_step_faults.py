@@ -140,6 +140,7 @@ def first_failure(scenario, seeds):
     return next(one for one in map(search.attempt, range(seeds)) if one.violation)
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize(
     ("bug", "twin", "nodes"),
     [
@@ -164,6 +165,7 @@ def test_correct_protocols_with_long_timeouts_pass_a_search(protocol, nodes):
     assert not fuzz(OWN.replace(protocol=protocol, nodes=nodes), seeds).bugs
 
 
+@pytest.mark.quality
 def test_the_default_search_finds_a_bug_at_steps_and_its_twin_passes():
     (bug,) = fuzz(OLD_TERM, range(200), max_failures=1, shrink=False).bugs
     failure = bug.as_found
@@ -173,6 +175,7 @@ def test_the_default_search_finds_a_bug_at_steps_and_its_twin_passes():
     assert simulate(fixed, schedule=failure.schedule).verdict == "ok"
 
 
+@pytest.mark.quality
 def test_shrinking_finds_a_shorter_run_with_faults_at_the_same_steps():
     search = StepFaults(OLD_TERM, CHECKS)
     found = next(it for it in map(search.attempt, range(300)) if it.violation and it.steps > 400)
@@ -191,6 +194,7 @@ def test_an_example_that_passes_has_the_scenario_of_the_test():
     assert not any(one.overrides for one in examples)
 
 
+@pytest.mark.quality
 def test_hypothesis_finds_a_bug_at_steps_and_its_twin_passes():
     failing = []
 

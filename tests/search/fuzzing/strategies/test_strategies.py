@@ -9,6 +9,7 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies import DEFAULT, STRATEGIES, make_strategy
 
+pytestmark = pytest.mark.smoke
 CHECKS = ("agreement",)
 DUEL = Scenario.named("duel")
 BROKEN = DUEL.replace(protocol="accept-below-promise")
