@@ -103,10 +103,11 @@ def unsound_rules(scenario: Scenario, check: str | None = None) -> dict[str, str
     """Return the keys for whose old rules correct code may fail a check, or any, each with its
     value for today.
     """
-    old = (one for one in CORRECTIONS if not one.is_sound and getattr(scenario, one.key) == one.old)
+    unsound = (one for one in CORRECTIONS if not one.is_sound)
     if check is not None and not is_final_check(scenario, check):
-        old = (one for one in old if not one.is_safe)
-    return {one.key: getattr(Scenario, one.key) for one in old}
+        unsound = (one for one in unsound if not one.is_safe)
+    today = {one.key: getattr(Scenario, one.key) for one in unsound}
+    return {key: value for key, value in today.items() if getattr(scenario, key) != value}
 
 
 def best_fitting_run(run: Run, record: Recording) -> Run:

@@ -163,13 +163,13 @@ def test_whatever_is_saved_or_printed_records_only_the_number():
     )
 
     for keys in scenarios:
-        assert {key: keys[key] for key in keys if key.endswith("rules")} == {"rules": 2}
+        assert {key: keys[key] for key in keys if key.endswith("rules")} == {"rules": 3}
     assert "rules" in failure_of(token_of(failure)).scenario.given_keys
     for code in (repr(run), repr(failure.replay())):
-        assert re.findall(r"\w*rules=\w+", code) == ["rules=2"]
+        assert re.findall(r"\w*rules=\w+", code) == ["rules=3"]
 
 
-@pytest.mark.parametrize("rules", [1, 2])
+@pytest.mark.parametrize("rules", [1, 2, 3])
 def test_a_failure_with_the_number_is_read_without_a_run(rules, monkeypatch):
     failure = Failure.of(OLD.replace(rules=rules), (), "agreement")
     document, token = failure.to_dict(), token_of(failure)
@@ -180,8 +180,8 @@ def test_a_failure_with_the_number_is_read_without_a_run(rules, monkeypatch):
 
 
 def test_a_later_number_is_refused():
-    with pytest.raises(InputError, match=r"rules: expected .* 2, got 3"):
-        Scenario(rules=3)
+    with pytest.raises(InputError, match=r"rules: expected .* 3, got 4"):
+        Scenario(rules=4)
 
 
 def test_what_show_says_of_an_old_file(old, tmp_path, monkeypatch, snapshot):
