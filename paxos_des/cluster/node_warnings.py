@@ -16,6 +16,7 @@ COMMON_SHARE = 0.25
 """A search or a test repeats a warning only if this share of its runs has it. In a few runs, faults
 alone can make a correct process miss its messages."""
 IGNORED_ATTRIBUTES = "ignored attributes"
+"""This warning may be a disagreement, so a single run is enough."""
 
 
 def node_warnings(cluster: Cluster) -> dict[str, str]:
@@ -30,7 +31,8 @@ def node_warnings(cluster: Cluster) -> dict[str, str]:
     if differing := roster.ignored_attributes.differing:
         found[IGNORED_ATTRIBUTES] = "; ".join(
             f"nodes learn {owner} values that differ only in `{name}`, which is not a field, so "
-            "they count as equal (declare it as a field if it is part of the value)"
+            "they count as equal (declare it as a field if it is part of the value; otherwise, "
+            "keep it in the node or in a cached_property)"
             for owner, name in differing
         )
     is_inactive = None in (roster.first_contact_us, roster.first_learned_us)
