@@ -247,7 +247,8 @@ def test_a_sweep_counts_the_messages_and_quorums_of_any_protocol():
     )
 
     assert table["messages"].tolist() == [9, 9, 9, 0]
-    assert table["quorum_up"].tolist() == table["availability"].tolist() == [1, 1, 1, 0]
+    assert table["quorum_up"].tolist() == [1, 1, 0, 0]
+    assert table["availability"].tolist() == [1, 1, 1, 0]
 
 
 def nobody_votes(nodes):

@@ -56,7 +56,7 @@ from paxos_des.sweep.outages import (
 )
 from paxos_des.sweep.overload import QUEUE_GROWS, does_queue_grow
 
-BLOCKED = "blocked_us"
+BLOCKED, RETRY_BIAS = "blocked_us", "retry_bias"
 FIRST_REQUESTS = 15
 """They show how long an answer takes before queues have grown."""
 ADVISED_REQUESTS, ADVISED_US = 10, 2_000_000
@@ -164,6 +164,8 @@ class ServiceMeter:
         }
         if "burst_bias" in found and (found[QUEUE_GROWS] or found[ENDS_IN_OUTAGE]):
             found["burst_bias"] = 0.0  # no further burst would make up for the missing answers
+        if RETRY_BIAS in found and (found[QUEUE_GROWS] or ends_down):
+            found[RETRY_BIAS] = 0.0  # nor would a retry
         if self._downtime.stopped and (requests or not self._is_blocked(end_us)):
             measured = self._window.warm_up_us, self._busy_until_us(self.last_us(end_us))
             found |= self._downtime.availability(self._outcomes(end_us), measured, deadline_us)
@@ -172,6 +174,11 @@ class ServiceMeter:
         elif self._is_blocked(end_us):
             found["availability"] = 0.0  # a mean over runs must not leave out the worst ones
         return found
+
+    @property
+    def answered(self) -> Sequence[MeasuredRequest]:
+        """All answered requests, including those that are not measured."""
+        return self._answered
 
     @property
     def is_all_answered(self) -> bool:
@@ -348,8 +355,8 @@ class ServiceMeter:
         return {"throughput": found, **self._biases(found, times_us, end_us)}
 
     def _biases(self, throughput: float, answers_us: list[int], end_us: int) -> dict[str, float]:
-        """Return by which share the throughput differs from an open load, as far as the start-up
-        explains it, and as far as one burst does. These are estimates, so they correct no number:
+        """Return by which share the throughput differs from an open load, as far as the start-up,
+        one burst or pending retries explain it. These are estimates, so they correct no number:
         in a short run, a queue that grows for ever looks like a pipeline that fills.
         """
         if self._scenario.arrivals == "closed" or not answers_us:
@@ -358,14 +365,29 @@ class ServiceMeter:
         arrivals_us = sorted(it.arrived_us for it in requests if it.client not in self._operators)
         arrived = sum(at_us >= from_us for at_us in arrivals_us)
         if not arrived:
-            return {"start_up_bias": 0.0, "burst_bias": 0.0}
+            return {"start_up_bias": 0.0, "burst_bias": 0.0, RETRY_BIAS: 0.0}
         until_us = arrivals_us[-1] if self.is_all_answered else end_us
         difference = throughput * (until_us - from_us) / 1e6 / arrived - 1
         burst = largest_burst(arrivals_us, answers_us) / arrived
         return {
             "start_up_bias": self._start_up_bias(difference, answers_us[0], end_us),
             "burst_bias": max(-burst, min(difference, burst)),
+            RETRY_BIAS: max(-self._awaiting_retry(end_us) / arrived, min(difference, 0.0)),
         }
+
+    def _awaiting_retry(self, end_us: int) -> int:
+        """Return how many overdue requests a retry might complete in a longer run. That is none if
+        most of the requests that clients have already retried are still unanswered.
+        """
+        if self._scenario.client_retries == "off":
+            return 0
+        timeout_us = self._scenario.request_timeout_us
+        waits_us = end_us - np.array([sent_us for _, sent_us in self._sent.values()])
+        took_us = np.array([one.latency_us - one.client_wait_us for one in self._answered])
+        # A client retries after one to two timeouts.
+        if np.sum(waits_us > 2 * timeout_us) > np.sum(took_us > timeout_us):
+            return 0
+        return int(np.sum(waits_us > 2 * np.quantile(took_us, 0.25)))
 
     def _start_up_bias(self, difference: float, first_answer_us: int, end_us: int) -> float:
         from_us = self._window.warm_up_us
@@ -419,6 +441,10 @@ def _span(request: MeasuredRequest) -> Span:
 
 def request_id(command: Command) -> RequestId:
     return command.client, command.sequence
+
+
+def is_read(command: Command) -> bool:
+    return isinstance(command.operation, tuple) and command.operation[:1] in (("get",), ("read",))
 
 
 def refuse_empty(

@@ -44,8 +44,7 @@ def test_it_prints_a_line_for_each_point_and_draws_them(tmp_path: Path) -> None:
         ["3", "2", "2", "0.0%"],
     ]
     assert re.search(r"over 2\.9\d+ s$", rows[1])
-    assert "10 runs: 6 ok, 0 violated, 4 unknown\nThe first unknown run is seed 0" in printed
-    assert "something-chosen: no request is answered" in printed
+    assert "10 runs: 6 ok, 0 violated, 4 unknown\n" in printed
     assert {one.name for one in out.iterdir()} == {
         "table.parquet", "points", "failures", "service.png", "service.svg", "service.pdf"
     }  # fmt: skip

@@ -1,0 +1,88 @@
+"""Finds the requests that waited for the cluster to start, and the percentiles that they decide.
+
+A client's start-up lasts until its first write is answered, and then for as long as a backlog keeps
+its requests slow. If a fault ends before that response, the client may have waited for the repair
+instead, so none of its requests are attributed to the start-up.
+"""
+
+from collections import Counter
+from collections.abc import Sequence
+from math import inf
+from operator import attrgetter
+
+import numpy as np
+from numpy.typing import NDArray
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.names import NodeId
+from paxos_des.sim.events import CONTINUES, CompleteEvent, NemesisEvent, TraceEvent
+from paxos_des.sim.fault_kinds import RULES
+from paxos_des.sweep.service import MeasuredRequest, is_read
+
+START_UP_LATENCY = "start_up_latency_us"
+SLOWER = 1.2
+"""A latency is clearly longer than another if it exceeds it by this factor."""
+_REPAIRS = {kind for kind, rule in RULES.items() if rule.ends}
+
+
+class StartUp:
+    """Notes when each client is first served."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._first_read_us: dict[NodeId, int] = {}
+        self._first_write_us: dict[NodeId, int] = {}
+        self._first_repair_us = inf
+        cluster.trace.observe(CompleteEvent, self._on_complete)
+        cluster.trace.observe(NemesisEvent, self._on_fault)
+        for kind in CONTINUES:
+            cluster.trace.observe(kind, self._on_repair)
+
+    def latencies_us(
+        self, measured: Sequence[MeasuredRequest], answered: Sequence[MeasuredRequest]
+    ) -> NDArray[np.int64]:
+        """Return the latencies of the `measured` requests that the start-up has delayed. The
+        `answered` requests are those of the whole run.
+        """
+        by_client: dict[NodeId, list[MeasuredRequest]] = {}
+        for request in sorted(answered, key=attrgetter("arrived_us")):
+            by_client.setdefault(request.client, []).append(request)
+        until_us, slow_us = {}, {}
+        for client, served_us in (self._first_read_us | self._first_write_us).items():
+            later = [one for one in by_client[client] if one.arrived_us >= served_us]
+            if later and served_us < self._first_repair_us:
+                second_half = later[len(later) // 2 :]
+                slow_us[client] = SLOWER * np.median([one.latency_us for one in second_half])
+                prompt = next(one for one in later if one.latency_us <= slow_us[client])
+                until_us[client] = prompt.arrived_us
+        early = [one for one in measured if one.arrived_us < until_us.get(one.client, 0)]
+        delayed_us = [one.latency_us for one in early if one.latency_us > slow_us[one.client]]
+        return np.array(delayed_us, dtype=np.int64)
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        if entry.outcome == "ok":
+            first_us = self._first_read_us if is_read(entry.command) else self._first_write_us
+            first_us.setdefault(entry.command.client, entry.time_us)
+
+    def _on_fault(self, entry: NemesisEvent) -> None:
+        if entry.action in _REPAIRS or entry.detail in (0, ()):
+            self._on_repair(entry)
+
+    def _on_repair(self, entry: TraceEvent) -> None:
+        self._first_repair_us = min(self._first_repair_us, entry.time_us)
+
+
+def is_from_start_up(
+    share: float, latencies_us: NDArray[np.float64], start_up_us: NDArray[np.float64]
+) -> bool:
+    """Return whether a quantile of the latencies is clearly lower without those of the start-up."""
+    if not len(start_up_us):
+        return False
+    others_us = list((Counter(latencies_us.tolist()) - Counter(start_up_us.tolist())).elements())
+    if not others_us:
+        return True
+    low_us = SLOWER * np.quantile(others_us, share, method="inverted_cdf")
+    high_us = np.quantile(latencies_us, share, method="inverted_cdf")
+    # Omitting any slow request can tip a quantile, so the start-up must explain most of the rise.
+    of_start_up = np.count_nonzero((start_up_us > low_us) & (start_up_us <= high_us))
+    of_all = np.count_nonzero((latencies_us > low_us) & (latencies_us <= high_us))
+    return bool(2 * of_start_up > of_all)

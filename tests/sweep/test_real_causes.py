@@ -1,0 +1,165 @@
+"""A number that could mislead is marked with its real cause, and no other number is."""
+
+import json
+import warnings
+from random import Random
+from typing import ClassVar
+
+import numpy as np
+import pytest
+from shell import in_process
+from sizes import sized
+
+from paxos_des import Node, Request
+from paxos_des.sweep import summarize, sweep
+from paxos_des.sweep.cautions import remark_on_throughput
+from paxos_des.sweep.start_up import is_from_start_up
+
+SEEDS = range(sized(ci=4, full=40))
+
+
+def swept(**keys):
+    """Return the table of one combination, and its warnings."""
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        table = sweep({}, **{"replications": 2} | keys)
+    return table, "\n".join(str(one.message) for one in caught)
+
+
+class Server(Node):
+    """Serves requests one at a time, from the end of its election until it hangs."""
+
+    params: ClassVar = {"election": 0.0, "work": 0.0, "hangs_at": 99.0, "ignores_odd": False}
+
+    def run(self):
+        yield self.env.timeout(self.params["election"])
+        while self.now < self.params["hangs_at"]:
+            _, request = yield self.receive(Request)
+            yield self.env.timeout(self.params["work"])
+            if not (self.params["ignores_odd"] and request.number % 2):
+                self.reply(request, "perhaps an error")
+
+
+class NeedsOne(Server):
+    nodes_needed = 1
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("protocol", [Server, NeedsOne])
+@pytest.mark.parametrize("is_hung", [False, True])
+def test_quorum_up_depends_only_on_which_nodes_are_up(protocol, is_hung, seed):
+    random = Random(seed)  # noqa: S311
+    size, outage_ms = random.randint(3, 6), random.randint(200, 600)
+    alive = size // 2 + seed % 2
+    keys = {"nodes": size, "failed_nodes": size - alive, "failed_for": f"{outage_ms}ms"}
+    keys |= {"failed_at": "200ms", "horizon": "1200ms", "deadline": "100ms", "diagnose": False}
+
+    table, said = swept(protocol=protocol, params={"hangs_at": 0.1 if is_hung else 9}, **keys)
+
+    has_quorum = protocol is NeedsOne or 2 * alive > size
+    assert table["quorum_up"][0] == pytest.approx(1 if has_quorum else 1 - outage_ms / 1_000)
+    assert ("nodes_needed)" in said) == (not has_quorum and not is_hung)
+
+
+def test_a_cluster_that_answers_without_a_quorum_is_in_no_outage():
+    table, _ = swept(protocol=Server, failed_nodes=2, delay="30ms")
+
+    assert not table["ends_in_outage"].any()
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_percentile_is_marked_exactly_if_a_warm_up_would_lower_it(seed):
+    election = [0, 0.2, 1.3, 2.2][seed % 4] * Random(seed).uniform(0.9, 1.1)  # noqa: S311
+    keys = {"protocol": Server, "params": {"election": election, "work": 0.002}, "nodes": 1}
+    keys |= {"request_timeout": "9s", "delay": "1ms", "seed": seed, "diagnose": False}
+
+    cold = summarize(swept(**keys)[0]).iloc[0]
+    warm = summarize(swept(**keys, warm_up="3s", horizon="5s")[0]).iloc[0]
+
+    lowered = [name for name in ("latency_p50_us", "latency_p99_us") if cold[name] > 2 * warm[name]]
+    assert (cold["from_start_up"].split(), warm["from_start_up"]) == (lowered, "")
+
+
+def test_the_backlog_of_an_election_belongs_to_the_start_up():
+    keys = ("params={election=0.3,work=0.013}", "nodes=1", "request_timeout=9s")
+    options = (f"--protocol={__file__}:Server", "--quick", "--jobs=1", "--warm-up=400ms")
+
+    _, printed, _ = in_process("sweep", *options, *(f"--set={key}" for key in keys))
+
+    assert "incl. start-up\nMeasured" in printed
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"at": "1s", "pause": "node-0"},
+        {"at": "0s", "pause": "node-0"},
+        {"at": "0s", "cut": ["client-0", "node-0"]},
+    ],
+    ids=str,
+)
+def test_an_outage_is_not_blamed_on_the_start_up(fault):
+    faults = [fault | {"duration": "600ms"}]
+
+    table, _ = swept(protocol=Server, nodes=1, params={"election": 0.2}, faults=faults)
+
+    point = summarize(table).iloc[0]
+    assert (point["latency_p99_us"] > 500_000, point["from_start_up"]) == (True, "")
+
+
+def test_one_early_loss_among_many_is_not_the_start_up():
+    latencies_us = np.array([*[3.0] * 989, *[2_000.0] * 11])
+
+    assert not is_from_start_up(0.99, latencies_us, latencies_us[-2:])
+
+
+def throughput_and_remark(**keys):
+    point = summarize(swept(**keys)[0]).iloc[0]
+    return point["throughput"], remark_on_throughput(point)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("protocol", ["multi-paxos", Server])
+def test_throughput_is_marked_if_lost_requests_are_retried_after_the_horizon(protocol, seed):
+    keys = {"drop": Random(seed).uniform(0.05, 0.15), "diagnose": bool(seed % 2)}  # noqa: S311
+
+    throughput, remark = throughput_and_remark(protocol=protocol, seed=seed, **keys)
+
+    assert (throughput < 48, remark) == (True, "run too short")
+
+
+def test_prompt_retries_need_no_longer_run():
+    found = throughput_and_remark(protocol=Server, drop=0.1, request_timeout="50ms")
+
+    assert found == (pytest.approx(50, rel=0.05), "")
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"drop": 0.1, "client_retries": "off"},
+        {"params": {"hangs_at": 1}, "nodes": 1},
+        {"params": {"hangs_at": 1}, "nodes": 1, "diagnose": False},
+        {"params": {"ignores_odd": True}},
+        {"params": {"ignores_odd": True}, "request_timeout": "500ms", "diagnose": False},
+        {"faults": [{"at": "2500ms", "fail": "node-*"}]},
+    ],
+    ids=str,
+)
+def test_a_run_is_not_too_short_if_no_retry_would_help(keys):
+    throughput, remark = throughput_and_remark(protocol=Server, **keys)
+
+    assert (throughput < 45, remark) == (True, "")
+
+
+def test_only_an_unknown_run_with_a_quorum_is_explained():
+    command = ("sweep", "--replications=1", "--jobs=1", "--set=horizon=1100ms")
+
+    by_design = in_process(*command, "--vary=failed_acceptors=3,0")[1]
+    mixed = in_process(*command, "--vary=failed_acceptors=3,0", "--vary=drop=0,1")[1]
+    code, all_down, _ = in_process(*command, "--vary=failed_acceptors=3")
+
+    assert "unknown run" not in by_design + all_down
+    assert "unknown run is seed 0 with failed_acceptors=0, drop=1" in mixed
+    assert "something-chosen: no request is answered" in mixed
+    assert (code, "No run has a quorum" in all_down) == (3, True)
+    assert json.loads(in_process(*command, "--vary=failed_acceptors=3", "--json")[1])["reason"]
