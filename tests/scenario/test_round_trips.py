@@ -302,3 +302,15 @@ def test_pairs_of_numbered_sites_are_read_under_common_headings(ends, tmp_path):
     _, times_us, _ = read_round_trips(file, "file")
 
     assert times_us["0", "1"] == (42_000 if ends.startswith("dst") else 40_000)
+
+
+@pytest.mark.parametrize("heading", ["region_{}", "AZ {}", "site{}", "data-centre.{}"])
+@pytest.mark.parametrize("words", [("From", "To"), ("Src", "Dst")])
+@pytest.mark.parametrize("sites", ["01", "AB"])
+def test_a_heading_may_end_with_its_direction(heading, words, sites, tmp_path):
+    rows = [(*map(heading.format, words), "latency_ms"), (*sites, "40"), (*sites[::-1], "42")]
+
+    for order in permutations(range(3)):
+        text = "\n".join(",".join(row[at] for at in order) for row in rows)
+        _, times_us, _ = read_round_trips(written(tmp_path, text), "file")
+        assert times_us == {tuple(sites): 40_000, tuple(sites[::-1]): 42_000}

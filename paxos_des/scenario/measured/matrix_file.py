@@ -29,13 +29,14 @@ from paxos_des.scenario.measured.cells import (
     time_column,
 )
 from paxos_des.scenario.measured.matrix_json import json_cells
-from paxos_des.scenario.measured.sample_columns import says_time
+from paxos_des.scenario.measured.sample_columns import says_time, words_of
 from paxos_des.support.text import numbered_lines, warn_about_input
 
 CITIES_MAX = 300
 BYTES_MAX = 2**23
 _ROWS_MAX = 100_000
 _TITLES_MAX = 50
+_PAIR_COLUMNS = 3  # two cities and a time; a later column may be `valid_from`
 _SUFFIX = r"(city|dc|host|node|region|server|site|zone)?(id|idx|index|name|num|number)?(?![a-z])"
 _FROM = re.compile(rf"(from|source|src|origin|sender){_SUFFIX}")
 _TO = re.compile(rf"(to|target|destination|dest|dst|receiver){_SUFFIX}")
@@ -216,14 +217,19 @@ def _named_ends(rows: Sequence[TableRow]) -> tuple[int, tuple[int, int]] | None:
     """Return the first row below a header with `from` and `to`, and these two columns."""
     cities = {row.cells[0] for row in rows}
     for start, row in enumerate(rows[:_TITLES_MAX], 1):
-        sources, targets = (
-            [at for at, cell in enumerate(row.cells) if word.match(fold_name(cell))]
-            for word in (_FROM, _TO)
-        )
+        sources, targets = _columns_with(_FROM, row), _columns_with(_TO, row)
         is_list = sum(map(bool, row.cells)) > len(("from", "to"))
         if sources and targets and is_list and cities.isdisjoint(filter(None, row.cells[1:])):
             return start, (sources[0], targets[0])
     return None
+
+
+def _columns_with(word: re.Pattern[str], header: TableRow) -> list[int]:
+    """Return the columns whose heading begins with a word, or else ends with it: `region_from`."""
+    if found := [at for at, cell in enumerate(header.cells) if word.match(fold_name(cell))]:
+        return found
+    first = map(words_of, header.cells[:_PAIR_COLUMNS])
+    return [at for at, words in enumerate(first) if word.fullmatch(words.rpartition(" ")[2])]
 
 
 def _unnamed_ends(rows: Sequence[TableRow]) -> tuple[int, tuple[int, int]] | None:
