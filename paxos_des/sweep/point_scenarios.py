@@ -1,8 +1,8 @@
 """Gives every protocol in a sweep the same client, cluster size and failures.
 
-In a comparison, varying `acceptors` resizes a custom protocol, but `--set acceptors` does so only
-together with `failed_acceptors`. A parameter such as `params.election_timeout` applies to the
-protocols that declare it. A `client_routing` that the user chose is kept.
+In a comparison, `acceptors` and `failed_acceptors` apply to a custom protocol unless `nodes` or
+`failed_nodes` gives it a count of its own. A parameter such as `params.election_timeout` applies to
+the protocols that declare it. A `client_routing` that the user chose is kept.
 """
 
 from collections.abc import Iterable, Mapping
@@ -63,7 +63,12 @@ def _sizes(common: Scenario, protocol: ProtocolDefinition, acceptors: int) -> di
     group, given = acceptors_of(protocol, "acceptors"), dict(common.nodes.groups)
     if "nodes" in common.given_keys and given.get(group, acceptors) != acceptors:
         warn_about_input(f"acceptors overrides nodes, which has {pluralize(given[group], group)}")
-    return {name: given.get(name, DEFAULT_NODES) for name in protocol.kinds} | {group: acceptors}
+    return _given_sizes(common, protocol) | {group: acceptors}
+
+
+def _given_sizes(common: Scenario, protocol: ProtocolDefinition) -> dict[str, int]:
+    given = dict(common.nodes.groups)
+    return {name: given.get(name, DEFAULT_NODES) for name in protocol.kinds}
 
 
 def check_changes(common: Scenario, changes: Mapping[str, Any], where: str) -> None:
@@ -125,11 +130,14 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     if not protocol.kinds:
         return common.replace(**changes)
     if "failed_acceptors" in common.fields:
-        changed = {key.partition(".")[0] for key in changes}
-        changes = _shared_counts(common, protocol, changed) | changes
+        changes = _shared_counts(common, protocol, changes) | changes
     failed = changes.pop("failed_acceptors", 0)
     if "acceptors" in changes:
         changes = _resized(common, protocol, changes)
+    if "protocol" in changes and _sized_groups(common, protocol, changes):
+        changes = {
+            "nodes": _given_sizes(common, protocol)
+        } | changes  # it may name only some groups
     scenario = common.replace(**changes)
     if not failed:
         return scenario
@@ -159,24 +167,40 @@ def _resized(
 
 
 def _shared_counts(
-    common: Scenario, protocol: ProtocolDefinition, changed: set[str]
+    common: Scenario, protocol: ProtocolDefinition, changes: Mapping[str, Any]
 ) -> dict[str, int]:
     """Return the acceptor counts that are set for all points and also apply to a custom protocol.
 
     With `failed_nodes` or `nodes`, the user has given that protocol a count of its own.
     """
-    given = common.given_keys | changed
-    if "failed_acceptors" not in given or "failed_nodes" in given:
-        return {}
+    given = common.given_keys | {key.partition(".")[0] for key in changes}
+    counts = {}
+    if "failed_acceptors" in given and "failed_nodes" not in given:
+        counts["failed_acceptors"] = common.failed_acceptors
+    sized = _sized_groups(common, protocol, changes)
     if len(protocol.kinds) > 1 and "acceptor" not in protocol.kinds:
-        if "failed_acceptors" not in changed and common.failed_acceptors:
-            groups = ", ".join(protocol.kinds)
-            warn_about_input(f"failed_acceptors applies to none of {groups} (set failed_nodes)")
+        if "acceptors" in given and not sized:
+            counts["acceptors"] = common.acceptors
+        for key, count in counts.items():
+            if count and key not in changes:
+                groups = ", ".join(protocol.kinds)
+                warn_about_input(f"{key} applies to none of {groups} (set {ACCEPTOR_KEYS[key]})")
         return {}
-    counts = {"failed_acceptors": common.failed_acceptors}
-    if "acceptors" in given and "nodes" not in given:  # two of five is not two of three
+    if "acceptors" in given and acceptors_of(protocol, "acceptors") not in sized:
         counts["acceptors"] = common.acceptors
     return counts
+
+
+def _sized_groups(
+    common: Scenario, protocol: ProtocolDefinition, changes: Mapping[str, Any]
+) -> set[str]:
+    """Return the groups of a protocol whose size the user has set with `nodes`."""
+    given = dict(common.nodes.groups) if "nodes" in common.given_keys else {}
+    return {
+        group
+        for group in protocol.kinds
+        if group in given or "nodes" in changes or f"nodes.{group}" in changes
+    }
 
 
 def acceptors_of(protocol: ProtocolDefinition, key: str) -> str:
