@@ -9,7 +9,6 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from paxos_des.cluster.workload import retries_early
 from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
 from paxos_des.node.params import default_params
@@ -18,6 +17,9 @@ from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.support.text import warn_about_input
+from paxos_des.sweep.early_retries import (
+    without_early_retries,
+)
 
 DEFAULT = "steady"
 """The scenario that is swept if there is no other."""
@@ -118,9 +120,9 @@ def scenario_of_point(common: Scenario, changes: Mapping[str, Any]) -> Scenario:
     is_undecided = scenario.client_routing == "auto" and scenario._is_round_robin
     if is_undecided and scenario._preset_name == DEFAULT and scenario.names_asked:
         scenario = scenario.replace(client_routing="sticky")
-    if "request_timeout" in given and retries_early(scenario):
+    if "request_timeout" in given:
         # The user has asked for the default value, which a run cannot tell from no choice at all.
-        scenario = scenario.replace(request_timeout_max_us=scenario.request_timeout_us)
+        scenario = without_early_retries(scenario)
     return scenario.with_given_keys(given)
 
 
