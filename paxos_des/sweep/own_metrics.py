@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping
 from decimal import Decimal
-from math import isinf, nan
+from math import isinf, isnan, nan
 from numbers import Real
 
 import numpy as np
@@ -17,6 +17,7 @@ from paxos_des.errors import (
 )
 from paxos_des.scenario import parse
 from paxos_des.sweep.plan import NEWEST, RESERVED, Cell
+from paxos_des.sweep.sweep_hooks import Row
 
 OwnMetrics = Mapping[str, Callable[[Run], float | None]]
 
@@ -48,8 +49,22 @@ def own_columns(metrics: OwnMetrics, run: Run, cells: Mapping[str, Cell]) -> dic
             raise InputError(message) from error
         if value is None:
             found[name] = nan
-        elif isinstance(value, Real | Decimal | np.bool_) and not isinf(value):
+        elif isinstance(value, bool | np.bool_):
+            found[name] = bool(value)
+        elif isinstance(value, Real | Decimal) and not isinf(value):
             found[name] = float(value)
         else:
             raise InputError(mismatch(where, "a finite number or None", short_repr(value)))
     return found
+
+
+def convert_booleans(rows: list[Row], metrics: OwnMetrics) -> list[str]:
+    """Turn the metrics' booleans into 0 or 1, and return the metrics that have given a number."""
+    numeric = set()
+    for row in rows:
+        for name in metrics:
+            if isinstance(row[name], bool):
+                row[name] = float(row[name])
+            elif not isnan(row[name]):
+                numeric.add(name)
+    return sorted(numeric)

@@ -23,6 +23,7 @@ from paxos_des.sweep.provenance import ATTRIBUTE, may_stop_clients, provenance_o
 
 TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 FIGURE, EARLIER = "service", "earlier"
+_NUMERIC = b"numeric_metrics"
 
 
 class Values(np.ndarray[Any, Any]):
@@ -58,8 +59,8 @@ class ResultStore:
     def __contains__(self, key: str) -> bool:
         return self._read(key) is not None
 
-    def add(self, key: str, rows: list[Row]) -> None:
-        """Keep the rows of a finished point."""
+    def add(self, key: str, rows: list[Row], numeric_metrics: list[str]) -> None:
+        """Keep the rows of a finished point, and which custom metrics were not booleans."""
         for row in rows:
             if self._folder is not None and row["failure"] is not None:
                 name = f"{row['violation']}-{key[:8]}-{row['seed']}.json"
@@ -67,11 +68,19 @@ class ResultStore:
                 row["failure"] = name
         # Arrow takes the columns of the first row, which lacks some if its run has a violation.
         columns = dict.fromkeys(column for row in rows for column in row)
-        table = pa.Table.from_pylist([columns | row for row in rows])
+        metadata = {_NUMERIC: json.dumps(numeric_metrics)}
+        table = pa.Table.from_pylist([columns | row for row in rows], metadata=metadata)
         if self._folder is None:
             self._tables[key] = table
         else:
             write_bytes(self._path(key), _parquet(table))
+
+    def numeric_metrics(self, keys: Iterable[str]) -> list[str]:
+        """Return the custom metrics that gave a number in at least one of these points."""
+        names: set[str] = set()
+        for key in keys:
+            names.update(json.loads(self._read(key).schema.metadata[_NUMERIC]))
+        return sorted(names)
 
     def table(self, keys: Iterable[str], provenance: str) -> pd.DataFrame:
         """Return the table of several points, and write it."""

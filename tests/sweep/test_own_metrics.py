@@ -8,7 +8,7 @@ from pandas.testing import assert_frame_equal
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.sweep import sweep
+from paxos_des.sweep import compare, load_table, summarize, sweep
 from paxos_des.workers.dask_cluster import dask_executor
 
 SHORT = Scenario.named("steady").replace(
@@ -90,3 +90,18 @@ def test_a_violation_that_needs_extend_is_repeated_by_its_seed():
 def test_a_wrong_function_is_named(arguments, says):
     with pytest.raises(InputError, match=says):
         answers(**arguments)
+
+
+def test_only_a_boolean_metric_gets_the_interval_of_a_proportion(tmp_path):
+    metrics = {"one": lambda _: 1, "count": lambda run: min(run.seed, 1), "true": lambda _: True}
+    keys = {"metrics": metrics, "replications": 5, "horizon": "50ms", "deadline": "10ms"}
+
+    fresh, resumed = (sweep({"acceptors": [1, 3]}, out=tmp_path, **keys) for _ in range(2))
+
+    for table in (fresh, resumed, load_table(tmp_path / "table.parquet")):
+        one, count, true = (summarize(table, name).iloc[0] for name in metrics)
+        assert (one["low"], count["high"] > 1) == (1, True)
+        assert (true["low"], true["high"]) == pytest.approx((0.025 ** (1 / 5), 1))
+        lows = [compare(table, name, "acceptors", 1)["low"][0] for name in ("true", "one")]
+        assert lows[0] < lows[1] == 0
+        assert table["true"].dtype == float

@@ -138,10 +138,8 @@ def test_measured_delays_do_not_flood_the_output(tmp_path):
 
 
 def test_the_advice_for_a_slow_protocol_leads_to_its_true_throughput():
-    words = ["--json"]
-    for key in ("request_timeout", "horizon"):
-        words += "--set", re.search(rf"set ({key}=\w+)", sweep_of(CheckedCounter, *words)[1])[1]
-    code, printed, _ = sweep_of(CheckedCounter, *words)
+    advice = re.search(r"set (horizon=\w+)", sweep_of(CheckedCounter, "--json")[1])[1]
+    code, printed, _ = sweep_of(CheckedCounter, "--json", "--set", advice)
 
     assert (code, "too short" in printed) == (0, False)
     assert json.loads(printed)["points"][0]["throughput"] == pytest.approx(1 / 1.1, rel=0.02)
