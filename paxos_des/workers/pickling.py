@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from enum import Enum
 from functools import lru_cache
+from pkgutil import resolve_name
 from types import CodeType, FunctionType, ModuleType
 from typing import IO, Any, ForwardRef
 from weakref import WeakKeyDictionary
@@ -20,6 +21,7 @@ import cloudpickle
 import msgspec
 
 from paxos_des.support.deferred_code import annotated_names, settle_annotations
+from paxos_des.workers.fingerprint import global_random_name
 
 _STRUCT_OPTIONS = (
     "frozen", "eq", "order", "array_like", "gc", "repr_omit_defaults", "omit_defaults",
@@ -59,12 +61,14 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         self._modules = modules
         self.globals_ref.update({id(vars(one)): _Globals(one) for one in modules.values()})
 
-    def reducer_override(self, one: Any) -> Any:  # noqa: ANN401, PLR0911 - a rule for each type
+    def reducer_override(self, one: Any) -> Any:  # noqa: ANN401, C901, PLR0911 - a rule for each type
         if isinstance(one, ModuleType) and one.__name__ in self._modules:
             known = vars(one).keys() & ("__file__", "__package__")
             return ModuleType, (one.__name__,), {name: vars(one)[name] for name in known}
         if isinstance(one, CodeType):  # cloudpickle drops the name of its file
             return marshal.loads, (marshal.dumps(one),)
+        if name := global_random_name(one):  # a copy would not follow the run's seed
+            return resolve_name, (name,)
         if type(one) in _LOCKS:
             return _LOCKS[type(one)], ()
         if type(one) is WeakKeyDictionary:  # `singledispatch` has one
