@@ -1,6 +1,11 @@
-"""The most memory that this process has used so far."""
+"""The memory that this process uses, and the most that it has used so far."""
 
+import mmap
 import sys
+from pathlib import Path
+
+_BYTES_PER_BLOCK = 100
+"""The approximate size of an object that Python allocates."""
 
 
 def peak_memory_bytes() -> int:
@@ -11,3 +16,11 @@ def peak_memory_bytes() -> int:
         return 0
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     return peak if sys.platform == "darwin" else peak * 1024
+
+
+def memory_bytes() -> int:
+    """Return the resident memory on Linux. Elsewhere, return the peak or an estimate."""
+    statistics = Path("/proc/self/statm")
+    if statistics.exists():
+        return int(statistics.read_bytes().split()[1]) * mmap.PAGESIZE
+    return peak_memory_bytes() or sys.getallocatedblocks() * _BYTES_PER_BLOCK

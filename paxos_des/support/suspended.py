@@ -30,7 +30,8 @@ def suspended_state(steps: object, frame: FrameType) -> tuple[Any, dict[str, Any
     for name, value in variables.items():
         if name not in dead or hasattr(type(value), "__del__"):
             live[name] = value
-        if name not in cells:  # variables come before the stack
+        # Variables come before the stack. One that a debugger has added is not among them.
+        if name in code.co_varnames and name not in cells:
             del rest[list(map(id, rest)).index(id(value))]
     indices = _unboxed_indices(steps, code) if _HAS_UNBOXED_INDICES else ()
     return (frame.f_lasti, indices), live, [one for one in rest if one is not code]

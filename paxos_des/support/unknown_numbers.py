@@ -12,6 +12,13 @@ from typing import Any, NoReturn, Protocol
 from paxos_des.errors import call_for_user
 
 RANDOM = "it uses random numbers, other than a delay that scales uniform, expovariate or randint"
+TIME = "it reads the time"
+REWRITES = {
+    TIME: "for a deadline, let a generator create `deadline = self.env.timeout(delay)` once and "
+    "`yield event | deadline`, or call `self.set_timer`",
+    RANDOM: "for a delay, call `self.random.uniform(low, high)`, and apply any cap to `high`",
+}
+"""By the reason for a refusal: what the search supports instead."""
 _RANDOM_STEP = 2.0**-53
 """`random()` returns multiples of this. We disregard the one case in 2**53 in which it is 0."""
 
@@ -43,6 +50,10 @@ class UnknownNumber:
     def refuse(self, *_: object) -> NoReturn:
         self._source.unsupported(self._why)
 
+    def _why_with(self, other: Any) -> str:
+        """Blame the time if either operand depends on it, as a random deadline does."""
+        return TIME if type(other) is UnknownNumber and other._why is TIME else self._why
+
     def _at_bounds(self, function: Callable[[Any, Any], Any], other: Any) -> list[Any]:
         if not isinstance(other, int | float):
             self.refuse()
@@ -50,11 +61,11 @@ class UnknownNumber:
 
     def _combine(self, function: Callable[[Any, Any], Any], other: Any) -> "UnknownNumber":
         results = self._at_bounds(function, other)
-        return UnknownNumber(min(results), max(results), self._source, self._why)
+        return UnknownNumber(min(results), max(results), self._source, self._why_with(other))
 
     def _compare(self, function: Callable[[Any, Any], bool], other: Any) -> bool:
         results = self._at_bounds(function, other)
-        return all(results) or (any(results) and self.refuse())
+        return all(results) or (any(results) and self._source.unsupported(self._why_with(other)))
 
     __add__ = __radd__ = partialmethod(_combine, operator.add)
     __mul__ = __rmul__ = partialmethod(_combine, operator.mul)

@@ -3,9 +3,14 @@
 # ruff: noqa: ANN401 - arguments and attributes are passed on
 
 import logging
+import os
 import sys
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, redirect_stdout
+from pathlib import Path
+from traceback import walk_stack
+from types import FrameType
 from typing import Any, TextIO
 
 from paxos_des.cluster.guard.frames import handler_stack, is_adding_event
@@ -72,7 +77,7 @@ class _LabelledStream:
             return self._stream.write(text)
         label, caller = self._label(), sys._getframe(1)
         stack = handler_stack(caller)
-        if label == "" or is_adding_event(stack) or {"bdb", "pdb"} & set(map(package_of, stack)):
+        if label == "" or is_adding_event(stack) or _has_debugger(stack):
             return self._stream.write(text)  # also of an observer, or of a debugger
         if package_of(caller) == "logging":  # the record has the label
             return len(text) if label is None else self._error.write(text)
@@ -88,3 +93,29 @@ class _LabelledStream:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._stream, name)
+
+
+def _has_debugger(stack: Iterable[FrameType]) -> bool:
+    return any(package_of(frame) in ("bdb", "pdb") for frame in stack)
+
+
+@contextmanager
+def only_debugger_output() -> Iterator[None]:
+    """Discard standard output, except that of a debugger that stops inside this block."""
+    with (
+        Path(os.devnull).open("w", encoding="utf-8") as nowhere,
+        redirect_stdout(_DebuggerStream(sys.stdout, nowhere)),
+    ):
+        yield
+
+
+class _DebuggerStream:
+    """Acts as the real stream while a debugger is stopped, and as the null device otherwise."""
+
+    def __init__(self, real: TextIO, nowhere: TextIO) -> None:
+        self._real, self._nowhere = real, nowhere
+        self._outer = {frame for frame, _ in walk_stack(sys._getframe())}  # as of `python -m pdb`
+
+    def __getattr__(self, name: str) -> Any:
+        inner = (frame for frame, _ in walk_stack(sys._getframe()) if frame not in self._outer)
+        return getattr(self._real if _has_debugger(inner) else self._nowhere, name)

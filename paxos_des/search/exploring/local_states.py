@@ -96,6 +96,7 @@ class LocalStates:
         self.running = [one for one in scope.scenario.node_names if one not in failed]
         self.servers, self._with_inbox = scope.scenario.roles.servers, with_inbox
         self.has_env = self.has_unknown_numbers = False  # in any state
+        self.has_model = scope.scenario.definition.check_context(scope.scenario).replica != "none"
         self.with_timers: set[int] = set()  # states of servers
         self.lives: Numbering[Life] = Numbering()
         self.inputs: Numbering[Input] = Numbering()
@@ -144,6 +145,8 @@ class LocalStates:
         yield from self.shared.unseen
         for check, obstacle in self._skipped.items():
             yield f"{check}, because {obstacle}"
+        for owner, name in self._roster.ignored_attributes.differing:
+            yield f"agreement on {owner}.{name}, which is not a field"
         if self._roster.has_early_output and self._scope.budget.crashes:
             yield "crashes that lose writes of an earlier handler, which waits=False can reveal"
 
@@ -203,6 +206,7 @@ class LocalStates:
     def _effect_on(self, probe: Probe, life: Life, before: int) -> Effect:
         node, scope, inbox = life.node, self._scope, probe.runtime.inbox
         self.has_env |= probe.env is not None
+        self.has_model = self.has_model or _sets_model(probe.runtime.node)
         for number in life.inputs[-1:]:
             content = self.inputs[number].content
             if key_of_data(content) != self._contents[number]:
@@ -310,6 +314,11 @@ def key_of_data(data: object) -> Hashable:
     except TypeError as error:
         message = f"cannot explore {error}"
         raise InputError(message) from None
+
+
+def _sets_model(node: Node) -> bool:
+    declared = declared_on_instance(node) if "model" in vars(node) else ()
+    return any(one.attribute == "model" and not one.may_be_intended for one in declared)
 
 
 def _invariants_of(node: Node) -> Iterator[Declared]:
