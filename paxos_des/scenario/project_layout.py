@@ -1,18 +1,28 @@
 """Finds a file's package, its project and the files that it imports, without running them."""
 
-import re
+import ast
 import sys
+import warnings
 from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from importlib.machinery import PathFinder
+from importlib.util import find_spec, resolve_name
 from os.path import isfile
 from pathlib import Path
+from typing import NamedTuple
 
 from paxos_des.names import is_of_package
 
 _ROOT_MARKS = (".git", "pyproject.toml")
-_LONG_STRING = re.compile(r"(\"{3}|'{3}).*?\1", re.DOTALL)  # a docstring may show how to import
-_IMPORT = re.compile(
-    r"(?:^|[\r\n;])[ \t]*(?:from +([\w.]+) +)?import\b *(\([^)]*\)|[^\r\n;#]*)",
-)
+
+
+class Import(NamedTuple):
+    """A dotted name in an import statement, and the project's file of that name."""
+
+    name: str
+    file: Path | None
+    root: Path | None  # where the name starts; None if it is relative, or there is no file
 
 
 def project_root(folder: Path) -> Path | None:
@@ -46,7 +56,7 @@ def import_root(file: Path) -> Path:
     root, project = package_root(file), project_root(Path.cwd()) or Path.cwd()
     if not file.is_relative_to(project) or root not in project.parents[1:]:
         return root
-    is_needed = any(start in (None, root) for _, start in all_imports(file))
+    is_needed = any(own and start in (None, root) for _, own, start in all_imports(file))
     return root if is_needed else file.parent
 
 
@@ -56,39 +66,92 @@ def package_files(file: Path, root: Path) -> list[Path]:
     return list(filter(Path.is_file, files))
 
 
-def imported_files(file: Path) -> Iterator[tuple[Path, Path | None]]:
-    """Yield the project's files that a file's import statements name. Each comes with the directory
-    from which its name starts, or with None if the import is relative.
-    """
-    roots = file.parent, package_root(file), *project_folders(file.parent)
-    for name in imported_names(file):
+def direct_imports(file: Path, package: str, start: Path) -> Iterator[Import]:
+    """Yield the imports of a file in a package, which runs as part of the protocol in `start`."""
+    roots = start.parent, package_root(start), *project_folders(start.parent), file.parent
+    for name in imported_names(content_of(file)) or ():
         parts = name.lstrip(".").split(".")
-        level = len(name) - len(name.lstrip("."))
+        level, absolute = len(name) - len(name.lstrip(".")), name
         if not level and (parts[0] in sys.stdlib_module_names or is_of_package(name)):
             continue
+        with suppress(ImportError):
+            absolute = resolve_name(name, package)
         for root in file.parents[level - 1 : level] if level else roots:
-            path = root.joinpath(*parts)
-            if found := next(filter(isfile, (path / "__init__.py", Path(f"{path}.py"))), None):
-                yield found, None if level else root
+            if (found := module_file(root.joinpath(*parts))) not in (None, file):
+                yield Import(absolute, found, None if level else root)
                 break
+        else:
+            yield Import(absolute, None, None)
 
 
-def all_imports(start: Path) -> Iterator[tuple[Path, Path | None]]:
-    """Like `imported_files`, but also yield what those files import."""
-    files = [start]
+def all_imports(start: Path, package: str = "") -> Iterator[Import]:
+    """Yield the imports of a file, and of the project's files that it imports at any depth."""
+    files, packages = [start], {start: package}
     for file in files:
-        for imported, root in imported_files(file):
-            yield imported, root
-            if imported not in files:
-                files.append(imported)
+        for imported in direct_imports(file, packages[file], start):
+            yield imported
+            name, found, _ = imported
+            if found is not None and found not in packages:
+                files.append(found)
+                packages[found] = name if found.stem == "__init__" else name.rpartition(".")[0]
 
 
-def imported_names(file: Path) -> Iterator[str]:
-    """Yield the dotted names in a file's import statements: `a` and `a.b` for `from a import b`."""
-    source = file.read_bytes().decode("utf-8-sig", "replace")
-    for module, members in _IMPORT.findall(_LONG_STRING.sub("", source)):
-        if module:
-            yield module
-        prefix = f"{module}." if module.strip(".") else module
-        for member in re.findall(r"(?:^|[(,\n])\s*([\w.]+)", members):
-            yield prefix + member
+@lru_cache(maxsize=1024)
+def imported_names(source: bytes) -> list[str] | None:
+    """Return the dotted names that some code imports, such as `a` and `a.b` for `from a import b`,
+    or None if it is not valid Python.
+    """
+    try:
+        with warnings.catch_warnings(action="ignore"):  # the import itself shows them
+            nodes: list[ast.AST] = [ast.parse(source)]
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return None
+    names: list[str] = []
+    for node in nodes:
+        match node:
+            case ast.Import():
+                for alias in node.names:
+                    names += alias.name.partition(".")[0], alias.name
+            case ast.ImportFrom():
+                module = "." * node.level + (node.module or "")
+                prefix = f"{module}." if node.module else module
+                names += module, *(prefix + alias.name for alias in node.names)
+            case ast.Call(
+                ast.Name("import_module") | ast.Attribute(attr="import_module"),
+                [ast.Constant(str(name))],
+            ):
+                names.append(name)
+            case ast.If(ast.Name("TYPE_CHECKING") | ast.Attribute(attr="TYPE_CHECKING")):
+                nodes += node.orelse
+            case _:
+                nodes += ast.iter_child_nodes(node)
+    return names
+
+
+def content_of(file: Path) -> bytes:
+    """Return the bytes of a file, which may have been deleted since it was imported."""
+    return file.read_bytes() if isfile(file) else b""  # noqa: PTH113 - never raises
+
+
+def module_file(path: Path) -> Path | None:
+    """Return the source of the package or module at a path without a suffix."""
+    return next(filter(isfile, (path / "__init__.py", Path(f"{path}.py"))), None)
+
+
+def source_of_module(name: str) -> Path | None:
+    """Return the file of a module. Unlike `find_spec`, it imports none of the packages above."""
+    first, *others = parts = name.split(".")
+    if not all(parts):
+        return None
+    if name in sys.modules:
+        origin = getattr(sys.modules[name], "__file__", None)
+    else:
+        try:
+            folders = [str(path) for path in (Path.cwd(), *project_folders(Path.cwd()))]
+            spec = find_spec(first) or PathFinder.find_spec(first, folders)
+        except (ImportError, ValueError):
+            return None
+        for part in others:
+            spec = spec and PathFinder.find_spec(part, list(spec.submodule_search_locations or ()))
+        origin = spec and spec.origin
+    return Path(origin) if origin and origin.endswith(".py") else None

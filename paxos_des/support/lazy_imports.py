@@ -1,14 +1,11 @@
 """Imports the public names of a package on first use."""
 
 import sys
-import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from importlib import import_module
 from typing import Any
 
-IMPORTED_AT_S = time.time()
-"""When this package was imported. No protocol can have been imported earlier."""
 _settings: list[bool] = []  # of `sys.dont_write_bytecode`, before each `_bytecode` that is open
 
 

@@ -52,6 +52,17 @@ def test_the_files_of_a_protocol_share_their_classes(protocol, tmp_path):
     assert said[0] == 0, said
 
 
+def test_python_m_runs_another_worktree_with_that_worktrees_modules(tmp_path):
+    for name in ("old", "new"):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "limits.py").write_text(f"open('{name} ran', 'w').close()")
+    (tmp_path / "new/back.py").write_text(f"import limits{BACK}")
+
+    command(tmp_path / "old", "run", "../new/back.py")
+
+    assert [file.name for file in tmp_path.glob("old/* ran")] == ["new ran"]
+
+
 def test_a_protocol_never_runs_with_the_modules_of_another_folder(tmp_path):
     for name in ("old", "new"):
         (folder := tmp_path / name).mkdir()
@@ -62,4 +73,4 @@ def test_a_protocol_never_runs_with_the_modules_of_another_folder(tmp_path):
     both = "protocol=old/front.py:Front,new/front.py:Front"
     said = command(tmp_path, "sweep", "--vary", both, "--quick", "--out", "table")
 
-    assert_refuses("limits.py: rename one", said)
+    assert_refuses("limits.py: run each project in its own process", said)

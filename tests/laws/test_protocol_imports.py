@@ -1,9 +1,9 @@
 """A protocol file is an ordinary module, and naming it always runs its current code."""
 
 import importlib
+import os
 import subprocess
 import sys
-from math import inf
 from pathlib import Path
 from random import Random
 
@@ -13,7 +13,6 @@ from shell import assert_refuses, in_process
 from sizes import sized
 
 from paxos_des import InputError, Scenario, simulate
-from paxos_des.scenario import protocol_files
 from paxos_des.search import replay_failure
 from paxos_des.support.text import InputWarning
 
@@ -122,16 +121,48 @@ def test_a_subclass_in_another_file_follows_an_edit(files):
         assert list(map(verdict, files)) == [expected] * 2
 
 
-def test_an_unchanged_file_that_the_user_imported_is_not_copied(monkeypatch):
-    write("solo.py", CODES["ok"])
-    monkeypatch.setattr(protocol_files, "IMPORTED_AT_S", inf)
+@pytest.mark.parametrize("modified_s", [1, 2**32 - 1])
+@pytest.mark.parametrize("name", ["solo", "kit.solo", "loose.solo"])
+def test_only_an_edit_replaces_a_module_that_the_user_imported(name, modified_s):
+    write("kit/__init__.py", "from .solo import Member")
+    write(file := name.replace(".", "/") + ".py", CODES["ok"])
     sys.path.insert(0, str(Path.cwd()))
-    module = importlib.import_module("solo")
+    module = importlib.import_module(name)
+    module.value = lambda node: node.name
+    os.utime(file, (modified_s, modified_s))
 
-    assert Scenario(protocol="solo.py").definition.classes == (module.Member,)
+    assert Scenario(protocol=file).definition.classes == (module.Member,)
+    assert verdict(file) == "violated"
+    write(file, CODES["ok"].replace("the same", "all same"))
+    os.utime(file, (modified_s, modified_s))
+    assert verdict(file) == "ok"
 
 
-def test_a_fix_in_a_copy_is_reproducible_although_it_pickles():
+@pytest.mark.parametrize("files", [("solo.py", "heir.py"), ("heir.py",)])
+def test_an_edit_between_the_users_import_and_the_first_run_is_noticed(files):
+    write("solo.py", CODES["ok"])
+    write("heir.py", "from solo import Member")
+    sys.path.insert(0, str(Path.cwd()))
+    importlib.import_module("heir")
+    write("solo.py", CODES["violated"])
+    os.utime("solo.py", (1, 1))
+
+    if "solo.py" in files:
+        assert list(map(verdict, files)) == ["violated"] * 2
+    else:
+        with pytest.warns(InputWarning, match="solo.py changed"):
+            verdict("heir.py")
+
+
+def test_a_script_that_simulates_shares_its_classes_with_the_other_groups():
+    write("rear.py", f"{CODES['ok']}import paxos_des; paxos_des.simulate('duel')")
+    write("fore.py", "import rear\nclass Member(rear.Member): ...")
+    kinds = Scenario(protocol="rear=rear.py:Member,fore=fore.py:Member").definition.kinds
+
+    assert issubclass(kinds["fore"], kinds["rear"])
+
+
+def test_a_fix_in_an_imported_file_is_reproducible_although_it_pickles():
     write("solo.py", CODES["violated"])
     sys.path.insert(0, str(Path.cwd()))
     importlib.import_module("solo")
@@ -182,7 +213,7 @@ def test_two_packages_of_one_name_are_never_mixed(package):
 
     assert verdict("ok/kit/part.py") == "ok"
     if package:
-        assert_refuses("rename one", in_process("run", "violated/kit/part.py"))
+        assert_refuses("its own process", in_process("run", "violated/kit/part.py"))
     else:
         assert verdict("violated/kit/part.py") == "violated"
 
@@ -210,6 +241,7 @@ def test_a_neighbour_wins_over_a_file_in_the_current_directory():
 def test_a_package_above_the_project_runs_only_with_trust(line, monkeypatch):
     write("solo.py", CODES["violated"])
     simulate(Scenario(protocol="solo.py")).save("failure.json")
+    Path("solo.py").unlink()
     for file in ("__init__.py", "cord.py", "inner/__init__.py"):
         write(f"outer/{file}")
     write("outer/inner/solo.py", line + CODES["violated"])
@@ -263,6 +295,8 @@ def test_an_import_that_returns_an_earlier_protocol_is_reported():
     sys.path.insert(0, str(Path("other").resolve()))
     with pytest.warns(InputWarning, match="which hides"):
         verdict(importlib.import_module("solo").Member)
+    with pytest.warns(InputWarning, match="which hides"):
+        verdict(type("Heir", (importlib.import_module("solo").Member,), {}))
     assert verdict("solo:Member") == "ok"
 
 

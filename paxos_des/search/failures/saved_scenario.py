@@ -11,18 +11,22 @@ from paxos_des.node import Node, Request
 from paxos_des.scenario.own_protocol import (
     ONLY_GROUP,
     class_names,
-    file_named,
     is_bare_file,
     kinds_of,
+    map_names,
     search_in,
+    source_file,
 )
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import CODE_KEYS
 from paxos_des.search.failures.size_limits import check_lists, check_size
-from paxos_des.search.failures.trust import admit_code
+from paxos_des.search.failures.trust import admit_code, is_ambiguous
 from paxos_des.support.extras import MissingLibraryError
 from paxos_des.support.files import reject_file
+
+_SAVED_NAMES: dict[tuple[Path | None, str], str] = {}
+"""What the failures in a folder call a protocol that needs a longer name in this process."""
 
 
 def scenario_with_code(
@@ -31,7 +35,9 @@ def scenario_with_code(
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
     protocol = checked_protocol(keys, where)
     try:
-        admit_code(protocol, where, folder, trust=trust)
+        if (local := admit_code(protocol, where, folder, trust=trust)) != protocol:
+            _SAVED_NAMES[folder, local] = protocol
+            protocol, keys = local, {**keys, "protocol": local}
         groups = kinds_of(protocol).keys()
     except MissingCodeError as error:
         raise MissingCodeError.of(error.problem, where) from None
@@ -93,30 +99,33 @@ def protocol_for(folder: Path, protocol: str) -> str:
     Readers search from the failure's folder upwards. So a path that does not lead there is replaced
     by one from the nearest common folder, which also works in a copy of the project.
     """
-    names = class_names(protocol)
-    moved = {group: _class_for(folder, name) for group, name in names.items()}
-    if moved == names:
-        return protocol
-    if moved.keys() == {ONLY_GROUP}:
-        return moved[ONLY_GROUP]
-    return ",".join(f"{group}={name}" for group, name in moved.items())
+    return map_names(protocol, lambda name: _class_for(folder, name))
+
+
+def saved_name(folder: Path, protocol: str) -> str:
+    """Like `protocol_for`, but keep a name that works from the current folder."""
+    places = [name.rpartition(":")[0] for name in class_names(protocol).values()]
+    is_local = all(os.path.isfile(place) for place in places if place.endswith(".py"))  # noqa: PTH113 - never raises
+    if is_local and not is_ambiguous(protocol, folder):
+        return _SAVED_NAMES.get((folder, protocol), protocol)
+    return protocol_for(folder, protocol)
 
 
 def _class_for(folder: Path, name: str) -> str:
     place, _, kind = name.rpartition(":")
-    if not place.endswith(".py"):
+    file, starts = source_file(name), (folder, *folder.parents)
+    if file is None or not (place.endswith(".py") or is_ambiguous(name, folder)):
         return name
-    file, starts = file_named(place).resolve(), (folder, *folder.parents)
 
     def found_from(path: str, starts: tuple[Path, ...]) -> Path | None:
         return next(map(Path.resolve, filter(os.path.isfile, (one / path for one in starts))), None)
 
-    if found_from(place, starts) == file:
+    if found_from(place, starts) == file and not is_ambiguous(name, folder):
         return name
     common = next((one for one in starts[:-1] if file.is_relative_to(one)), None)
     if common is not None:
         path = file.relative_to(common).as_posix()
-        if found_from(path, starts) == found_from(path, (Path.cwd(), *starts)) == file:
+        if found_from(path, starts) == file and source_file(f"{path}:{kind}") in (None, file):
             search_in(common)
             return f"{path}:{kind}"
     return f"{file.as_posix()}:{kind}"

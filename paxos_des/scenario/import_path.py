@@ -1,0 +1,116 @@
+"""Adds protocols' directories to the import path, and finds imports that reach another project."""
+
+import sys
+from collections.abc import Iterable, Iterator
+from importlib import invalidate_caches
+from os.path import realpath
+from pathlib import Path
+from typing import NamedTuple
+
+from paxos_des.errors import INSTALLED, ScenarioError
+from paxos_des.scenario.project_layout import (
+    all_imports,
+    content_of,
+    package_root,
+    project_root,
+    source_of_module,
+)
+from paxos_des.support.source_finder import FALLBACKS
+
+REMEDY = (
+    "run each project in its own process and directory, or make each a package with relative "
+    "imports"
+)
+_HOMES: dict[Path, str] = {}
+"""The directories from which files were loaded. Each has the string that we put on `sys.path`,
+whose identity tells it from an entry that the user added."""
+
+
+class ForeignImport(NamedTuple):
+    """An import that gets a file from another project."""
+
+    name: str
+    own: Path | None  # None if the protocol's project lacks this module
+    found: Path
+    folder: Path  # where the name of `found` starts
+    is_fatal: bool  # two protocols need this name, or it would mix two versions of a package
+
+    def differs(self) -> bool:
+        return self.own is None or content_of(self.own) != content_of(self.found)
+
+    def __str__(self) -> str:
+        why = f"instead of {self.own}" if self.own else "from an earlier protocol's project"
+        return f"import {self.name} gets {self.found} {why}: {REMEDY}"
+
+
+def add_fallbacks(folders: Iterable[Path | str]) -> None:
+    FALLBACKS[:] = dict.fromkeys((*map(str, folders), *FALLBACKS))
+
+
+def extend_path(folder: Path, fallbacks: list[Path], *, is_home: bool = True) -> None:
+    entry = _HOMES.setdefault(folder, realpath(folder)) if is_home else str(folder)
+    if entry not in sys.path:
+        sys.path.append(entry)
+    add_fallbacks(fallbacks)
+    invalidate_caches()
+
+
+def require_own_imports(file: Path, earlier: list[Path]) -> None:
+    """Refuse a file that needs a different module than an earlier protocol under the same name.
+    If only an unused file is in its way, search that file's directory last.
+    """
+    for foreign in foreign_imports(file):
+        entry = str(foreign.folder)
+        used = (imported.file for other in earlier for imported in all_imports(other))
+        is_ours = entry in sys.path and not _is_on_users_path(foreign.folder)
+        if _is_from_python_m(entry) and not file.is_relative_to(entry):
+            is_ours = True
+        if is_ours and foreign.name not in sys.modules and foreign.found not in used:
+            sys.path.remove(entry)
+            FALLBACKS.append(entry)
+            require_own_imports(file, earlier)
+            return
+        if foreign.is_fatal and foreign.differs():
+            both = f"{foreign.found} and {foreign.own}"
+            message = f"protocol: one process cannot import both {both}: {REMEDY}"
+            raise ScenarioError(message)
+
+
+def foreign_imports(file: Path, package: str = "") -> Iterator[ForeignImport]:
+    """Yield the imports of a file, at any depth, that Python resolves outside its project."""
+    nearby = file.parent, package_root(file)
+    for name, own, root in dict.fromkeys(all_imports(file, package)):
+        found, top = source_of_module(name), name.partition(".")[0]
+        if found is None or found.resolve() in (file, own and own.resolve()):
+            continue
+        depth = name.count(".") + (found.name == "__init__.py")
+        folder = found.parents[: depth + 1][-1].resolve()
+        is_chosen = _is_on_users_path(folder)
+        is_in_use = folder in _HOMES or (str(folder) in FALLBACKS and not is_chosen)
+        if is_installed := INSTALLED.search(str(found)):  # a file may be named after a library
+            is_foreign = own is not None and name != top
+        elif own is None:
+            is_foreign = is_in_use and not is_chosen and folder not in nearby
+        elif own.name == "__init__.py" and not content_of(own).strip():
+            is_foreign = False  # likewise a test directory
+        elif root is None or root in nearby:
+            is_foreign = found != file.with_name("__init__.py")  # as for raft/raft.py
+        else:  # the user's path may rank the directories of one project
+            is_foreign = not is_chosen or project_root(folder) != project_root(file.parent)
+        if is_foreign:
+            is_fatal = is_in_use and not (depth and is_chosen)
+            if depth and root in nearby:
+                is_fatal = found.name != "__init__.py" and not is_installed
+            is_fatal &= root is not None and own != file and source_of_module(top) is not None
+            yield ForeignImport(name, own, found, folder, is_fatal)
+
+
+def _is_from_python_m(entry: str) -> bool:
+    """Return whether only `python -m paxos_des` has put a directory on the path."""
+    is_command = getattr(sys.modules.get("__main__"), "__package__", None) == "paxos_des"
+    return is_command and not sys.flags.safe_path and entry == sys.path[0] not in sys.path[1:]
+
+
+def _is_on_users_path(folder: Path) -> bool:
+    ours = _HOMES.get(folder)
+    return any(entry is not ours and realpath(entry) == str(folder) for entry in sys.path)

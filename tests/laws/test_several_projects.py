@@ -1,0 +1,206 @@
+"""With several projects in one process, a verdict is about the named code, or we say otherwise."""
+
+import importlib
+import json
+import runpy
+import sys
+import warnings
+from pathlib import Path
+from random import Random
+
+import pytest
+from projects import CODE, CODES, project, write  # noqa: F401 - a fixture
+from shell import assert_refuses, in_process
+from sizes import sized
+
+from paxos_des import InputError, Scenario, simulate
+from paxos_des.search import Failure
+from paxos_des.search.failures.shell_commands import file_command
+from paxos_des.support.text import InputWarning
+
+pytestmark = [
+    pytest.mark.interpreter,
+    pytest.mark.usefixtures("few_similar_runs", "no_fresh_process"),
+]
+
+LAYOUTS = {
+    "flat": {"solo": "import cord", "cord": None},
+    "one line": {"solo": "if True: import os, \\\n cord", "cord": None},
+    "by name": {"solo": "import importlib; cord = importlib.import_module('cord')", "cord": None},
+    "indirect": {"solo": "from rear import cord", "rear": "import cord", "cord": None},
+    "folder": {"solo": "from kit import cord", "kit/cord": None},
+    "re-export": {
+        "solo": "import kit as cord",
+        "kit/__init__": "from .cord import *",
+        "kit/cord": None,
+    },
+    "root": {"models/solo": "import cord", "cord": None},
+    "package": {"kit/solo": "import kit.cord as cord", "kit/__init__": "", "kit/cord": None},
+    "in __init__": {"kit/solo": "import kit as cord", "kit/__init__": None},
+    "relative": {"kit/solo": "from . import cord", "kit/__init__": "", "kit/cord": None},
+    "relative, no __init__": {"kit/solo": "from . import cord", "kit/cord": None},
+}
+"""The protocol's file comes first. None stands for the helper that decides the verdict."""
+
+
+def write_project(folder, expected, layout="flat"):
+    """Return the protocol's file. If no verdict is expected, the helper is missing."""
+    write(f"{folder}/pyproject.toml")
+    for stem, text in LAYOUTS[layout].items():
+        code = CODE.format("cord.VERDICT == 'ok' or node.name") if stem.endswith("solo") else ""
+        if text is not None:
+            write(f"{folder}/{stem}.py", text + code)
+        elif expected:
+            write(f"{folder}/{stem}.py", f"VERDICT = {expected!r}")
+    return f"{folder}/{next(iter(LAYOUTS[layout]))}.py"
+
+
+def run(protocol):
+    return simulate(Scenario(protocol=protocol, requests=1))
+
+
+def outcome(protocol):
+    """Return the verdict, or else the error or warning."""
+    try:
+        with warnings.catch_warnings(action="error"):
+            return run(protocol).verdict
+    except (InputError, InputWarning) as error:
+        return str(error)
+
+
+@pytest.mark.parametrize("seed", range(sized(ci=5, full=50)))
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_no_project_silently_gets_the_verdict_of_another(layout, seed):
+    choose, seen = Random(f"{layout}{seed}").choice, set()  # noqa: S311 - it is seeded
+    if reference := choose([None, None, *CODES]):
+        write_project("reference", reference, layout)
+        sys.path.insert(0, str(Path("reference").resolve()))
+        seen.add(reference)
+    for number in range(4):
+        seen.add(expected := choose(list(CODES)))
+        got = outcome(write_project(f"student{number}", expected, layout))
+        if len(seen) == 1 or layout.startswith("relative"):
+            assert got == expected
+        else:
+            assert got == expected or "its own process" in got
+    if not reference:
+        assert outcome(write_project("incomplete", None, layout)) not in CODES
+
+
+def test_a_shadowed_helper_still_runs_but_fails_strict_mode():
+    write_project("reference", "ok")
+    sys.path.insert(0, str(Path("reference").resolve()))
+    options = "--seeds", "2", "--jobs", "1"
+    file = write_project("student", "violated")
+
+    code, _, said = in_process("fuzz", file, *options)
+    assert (code, "import cord gets" in said) == (0, True)
+    code, printed, _ = in_process("fuzz", file, *options, "--strict")
+    assert (code, "import cord gets" in printed) == (3, True)
+    assert in_process("fuzz", "reference/solo.py", *options, "--strict")[0] == 0
+
+
+def test_equal_helpers_are_shared_only_while_they_are_equal():
+    assert [outcome(write_project(name, "ok")) for name in ("first", "second")] == ["ok", "ok"]
+    assert "its own process" in outcome(write_project("second", "violated"))
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_a_file_that_nothing_imports_blocks_nothing(layout):
+    for folder in ("first", "second"):
+        write_project(folder, "ok", layout)
+        write(f"{folder}/other.py", f"TEXT = 'a; import cord, kit'{CODES['ok']}")
+        assert outcome(f"{folder}/other.py") == "ok"
+
+    assert outcome(write_project("third", "violated", layout)) == "violated"
+
+
+def test_a_file_that_a_handler_will_import_keeps_its_name():
+    write_project("first", "ok")
+    write("first/solo.py", f"def later(): import cord{CODES['ok']}")
+    Scenario(protocol="first/solo.py")
+
+    assert "cannot import both" in outcome(write_project("second", "violated"))
+
+
+def write_failure(folder, expected, name="solo.py:Member"):
+    """Write a failure as a search in this folder would, and code that now has some verdict."""
+    write("template.py", CODES["violated"])
+    run("template.py").save("template.json")
+    write(f"{folder}/solo.py", CODES[expected])
+    file = f"{folder}/found/bug.json"
+    write(file, Path("template.json").read_text().replace("template.py:Member", name))
+    return file
+
+
+@pytest.mark.parametrize("seed", range(sized(ci=6, full=100)))
+@pytest.mark.parametrize("name", ["solo.py:Member", "solo:Member"])
+def test_each_failure_finds_the_code_of_its_own_folder(name, seed, monkeypatch):
+    random = Random(seed)  # noqa: S311 - it is seeded
+    folders = random.sample([".", "first", "second", "first/inner"], 3)
+    verdicts = ["ok", "violated", random.choice(list(CODES))]
+    files = [
+        Path(write_failure(*pair, name)).resolve() for pair in zip(folders, verdicts, strict=True)
+    ]
+    monkeypatch.chdir(random.choice([".", *folders]))
+    failures = [Failure.load(file, trust=True) for file in files]
+
+    for failure, file, expected in zip(failures, files, verdicts, strict=True):
+        assert failure.replay().verdict == expected
+        failure.save(file)
+        assert json.loads(file.read_text())["protocol"] == name
+        failure.save(copy := random.choice(files).with_name("copy.json"))
+        assert Failure.load(copy, trust=True).replay().verdict == expected
+
+
+def test_a_failure_without_code_does_not_borrow_that_of_another():
+    Failure.load(write_failure("first", "ok"), trust=True)
+    file = write_failure("second", "violated")
+    Path("second/solo.py").unlink()
+
+    with pytest.raises(InputError, match="no such file"):
+        Failure.load(file, trust=True)
+
+
+@pytest.mark.parametrize("name", ["solo.py:Member", "solo:Member"])
+@pytest.mark.parametrize("folder", ["received", "../received"])
+def test_received_code_needs_trust_although_the_user_has_that_name(folder, name, monkeypatch):
+    write("mine/solo.py", CODES["ok"])
+    monkeypatch.chdir("mine")
+    file = write_failure(folder, "violated", name)
+    write(f"{folder}/solo.py", f"open('imported', 'w').close(){CODES['violated']}")
+
+    assert in_process("replay", file, "--protocol", name)[0] == 0
+    said = in_process("replay", file)
+    if folder == "received":
+        assert_refuses("--trust", said)
+    else:
+        assert (said[0], "--trust" in said[2]) == (0, True)
+    assert not Path("imported").exists()
+    assert in_process("replay", file, "--trust")[0] == 1
+    assert "--trust" in file_command("show", file, Failure.load(file, trust=True).scenario.protocol)
+
+
+def test_a_failure_of_an_imported_class_keeps_it_when_saved_beside_a_namesake():
+    write("solo.py", CODES["violated"])
+    write("other/solo.py", CODES["ok"])
+    sys.path.insert(0, str(Path.cwd()))
+    run(importlib.import_module("solo").Member).save("other/bug.json")
+
+    assert Failure.load("other/bug.json").replay().verdict == "violated"
+
+
+@pytest.mark.parametrize("neighbour", ["other.py", "solo.py"])
+def test_a_script_outside_the_current_folder_finds_its_failure(neighbour, monkeypatch):
+    script = (
+        "if __name__ == '__main__':\n"
+        "    run(Member).save('bug.json')\n"
+        "    verdict = Failure.load('bug.json').replay().verdict"
+    )
+    write("src/solo.py", CODES["violated"] + script)
+    write(f"results/{neighbour}", CODES["ok"])
+    monkeypatch.chdir("results")
+    names = runpy.run_path("../src/solo.py", {"run": run, "Failure": Failure}, "__main__")
+
+    assert names["verdict"] == "violated"
+    assert json.loads(Path("bug.json").read_text())["protocol"].endswith("src/solo.py:Member")
