@@ -16,7 +16,7 @@ from sizes import one_per_check, sized
 from stalls import CandidateNeverRetries, NeverTakesOver, NoBacktracking
 
 from experiments.raft.raft import Raft
-from paxos_des import InputError, Node, Scenario, registered
+from paxos_des import Failure, InputError, Node, Scenario, registered
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.paxos import MUTANTS, Accepted, Acceptor, Leader
 from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime
@@ -303,6 +303,31 @@ def test_the_report_says_what_was_down_and_its_command_explains_it():
     code, printed, _ = run_printed(f"{first['command']} --json --no-shrink")
     [failure] = json.loads(printed)["failures"]
     assert (code, failure["what"]) == (1, first["what"])
+
+
+@pytest.mark.usefixtures("few_watched_steps")
+def test_a_stuck_schedule_is_saved_and_a_short_command_shrinks_it(tmp_path):
+    protocol = Scenario(protocol=NeedsAll).protocol
+    command = "fuzz", "--protocol", protocol, "--seeds", "12", "--out", str(tmp_path), *ALONE
+
+    printed = in_process(*command)[1]
+    first = json.loads(in_process(*command, "--json")[1])["first_stuck"]
+
+    assert Failure.load(first["file"], trust=True).replay().first_violation.message == first["what"]
+    [shrink] = [line.strip() for line in printed.splitlines() if "paxos-des shrink" in line]
+    assert run_printed(shrink)[0] == 0
+    assert Failure.load(tmp_path / "stuck.json", trust=True).check == "liveness"
+
+
+@pytest.mark.parametrize("options", [["-x"], ["--strict"], ["-x", "--strict"]], ids=" ".join)
+def test_only_a_strict_search_for_one_failure_stops_when_stuck(options):
+    command = "fuzz", "--protocol", Scenario(protocol=NeedsAll).protocol, "--seeds", "12", *ALONE
+
+    code, printed, _ = in_process(*command, "--set", "nodes=3", "--json", *options)
+
+    report = json.loads(printed)
+    assert code == ("--strict" in options)
+    assert report["schedules"] == (report["first_stuck"]["seed"] + 1 if len(options) == 2 else 12)
 
 
 def test_a_check_of_progress_that_is_named_does_not_pass_when_stuck():

@@ -59,16 +59,16 @@ def test_an_unfilled_gap_is_stuck_in_a_script_that_the_fix_passes(shape):
     assert simulate(fixed, seed=number).verdict == "ok"
 
 
-def test_a_stuck_search_and_its_counterexample_point_at_the_gap():
+def test_a_stuck_search_guesses_no_cause_and_its_counterexample_shows_the_gap():
     scenario = scenario_of("queued", "skips")
     options = "--set=params.bug=skips", "--set=params.reports=true", "--seeds=40", "--jobs=1"
 
     printed = in_process("fuzz", "--protocol", scenario.protocol, *options)[1]
-    command = shlex.split(re.search(r"paxos-des (fuzz lasting .*) --out", printed)[1])
+    arguments = shlex.split(re.search(r"paxos-des shrink (.*) --out", printed)[1])
 
-    assert "gap in the log" in " ".join(printed.split())
+    assert "gap in the log" not in " ".join(printed.split())
     assert "nodes_needed" not in printed
-    assert "but no node learned slot" in in_process(*command, "--no-shrink", "--jobs=1")[1]
+    assert "but no node learned slot" in in_process("show", *arguments)[1]
 
 
 def test_hypothesis_reaches_the_code_that_fills_a_gap():
