@@ -68,6 +68,9 @@ class NemesisConfig(Table, frozen=True, kw_only=True):
     """With `own`, it ends only its own faults at `until`. Failed nodes, `faults` and
     `random_failures` then last as long as they say. It also skips a fault that would end one of
     them, such as the crash of a node that they pause. The default is like `all`."""
+    survivors: Literal["fewest", "any"] | None = None
+    """With `any`, `leaves` hits a random number of the nodes that the protocol can spare, but at
+    least one. The default is like `fewest`."""
 
     def __post_init__(self) -> None:
         force_setattr(self, "leaves", tuple(dict.fromkeys(self.leaves or ())) or None)

@@ -6,6 +6,7 @@ simulator (*Simulation Testing For Liveness*, 2023).
 """
 
 from collections.abc import Callable, Collection
+from itertools import combinations
 
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
@@ -17,7 +18,8 @@ _PLACES = 2**32
 def draw_lasting_faults(
     scenario: Scenario, damaged: Collection[NodeId], below: Callable[[int, str, int], int]
 ) -> dict[NodeId, Fault]:
-    """Draw a core from which no node can be taken, and return a fault for each other node.
+    """Draw a core, and return a fault for each other node. The core is minimal, unless the nemesis
+    allows any number of `survivors`.
 
     A node with a `damaged` disk may never take part again, so it is not in the core. If the others
     are too few, there is no fault. `below` returns a random number below its last argument.
@@ -29,9 +31,13 @@ def draw_lasting_faults(
     core = {name for name in roles.servers if name not in damaged}
     if not scenario.definition.is_core(scenario, core):
         return {}
+    removed = []
     for name in sorted(numbers, key=lambda name: below(numbers[name], "core", _PLACES)):
         if scenario.definition.is_core(scenario, core - {name}):
             core.discard(name)
+            removed.append(name)
+    if scenario.nemesis.survivors == "any":
+        core.update(removed[1 + below(0, "survivors", len(removed)) :])
     faults: dict[NodeId, Fault] = {}
     for name, number in numbers.items():
         if name not in core:
@@ -56,3 +62,9 @@ def spare_nodes(scenario: Scenario) -> list[NodeId]:
     servers = set(scenario.roles.servers)
     is_core = scenario.definition.is_core
     return [name for name in scenario.roles.servers if is_core(scenario, servers - {name})]
+
+
+def can_spare_several(scenario: Scenario) -> bool:
+    """Return whether some core leaves out more than one node."""
+    servers, pairs = set(scenario.roles.servers), combinations(spare_nodes(scenario), 2)
+    return any(scenario.definition.is_core(scenario, servers - set(pair)) for pair in pairs)
