@@ -8,6 +8,7 @@ import re
 from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from math import inf
 from operator import attrgetter
 from typing import Any, NamedTuple
@@ -20,6 +21,7 @@ from paxos_des.cluster.faults.script import Occurrence
 from paxos_des.cluster.sent_words import SentWords
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.names import NodeId
+from paxos_des.node import Write
 from paxos_des.program_hooks import ProgramWords, program_hooks
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario, pluralize
@@ -32,6 +34,7 @@ from paxos_des.sim.describe import (
     describe_sent,
     describe_timer,
     format_duration,
+    stored_item,
 )
 from paxos_des.sim.events import (
     CONTINUES,
@@ -48,12 +51,14 @@ from paxos_des.sim.events import (
 )
 from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES
 from paxos_des.sim.link_words import describe_links, join_names
-from paxos_des.sim.storage import RESTART_US, LostWrite
+from paxos_des.sim.storage import BRIEF_CRASHES, RESTART_US, LostWrite
 from paxos_des.sim.trace import observe_all_data
 from paxos_des.support.time_limit import TimeIsUp
 
 _LINKS_MAX = 200
 """Characters in which a sentence lists the links of a partition."""
+_CHANGES_MAX = 4
+"""Length of a list of written items."""
 _STATE_AFTER: dict[str, str] = {
     kind: rule.stops for kind, rule in RULES.items() if rule.stops and not rule.repeats
 }
@@ -144,6 +149,8 @@ class Narrator:
         self._operations: dict[tuple[NodeId, str], object] = {}  # by client and `ChoiceKey.what`
         self._set_us: dict[ChoiceKey, int] = {}
         self._lost = defaultdict[tuple[NodeId, int], list[EmitEvent]](list)  # by node and time
+        self._survivors: dict[tuple[NodeId, int], str] = {}  # likewise: what a crash kept and lost
+        self._torn_us: dict[ChoiceKey, int] = {}
         self._timed: set[NodeId] = set()
         self._fired: set[tuple[NodeId, str, int]] = set()
         self._sent_words = SentWords(())
@@ -165,6 +172,9 @@ class Narrator:
             injector.on_apply = lambda fault: self._on_apply(fault, injector, trace.events)
         self._readable = program_hooks().wording(cluster)
         if self._readable is None:
+            for name, machine in cluster.machines.items():
+                if machine.stable_storage is not None:
+                    machine.stable_storage.on_crash = partial(self._on_crash, name)
             _, overrides = cluster.choices.origin
             self._sent_words = SentWords({one.key.place for one in overrides})
         for kind in (*STOPS, *CONTINUES):
@@ -251,6 +261,8 @@ class Narrator:
             due = key.place[0], _name_of(msgspec.json.decode(key.what)), self._set_us[key] + answer
             if due not in self._fired:
                 return f"set {describe_timer(key)} to {format_duration(answer)}"
+        if key in self._torn_us:
+            return describe(override) + self._survivors.get((key.place[0], self._torn_us[key]), "")
         added_us = self._added_us.get(key)
         added = f"; a fault adds {format_duration(added_us)}" if added_us else ""
         return describe(override) + added
@@ -279,11 +291,19 @@ class Narrator:
             self._sending.append(key)
         elif key.kind == "operation":
             self._chosen.add(key)
+        elif key.kind == "torn-write":
+            self._torn_us[key] = now_us
         elif key.kind == "timer":
             self._set_us[key] = now_us
             self._timed.add(key.place[0])
         elif key.kind in _ADDED_BY and '"send"' not in key.what:
             self._added_us[key] = self._amounts.get((key.place[0], _ADDED_BY[key.kind]), 0)
+
+    def _on_crash(self, node: NodeId, kept: list[Write], lost: list[Write]) -> None:
+        assert self._cluster is not None, node
+        if kept and lost:
+            clause = f"; {node} keeps {_describe_writes(kept)}, but loses {_describe_writes(lost)}"
+            self._survivors[node, self._cluster.env.now] = clause
 
     def _on_send(self, entry: object) -> None:
         if type(entry) is SendEvent:
@@ -386,7 +406,7 @@ class Narrator:
         end_us = self._cluster.env.now
         is_stop = fault.kind in _STATE_AFTER
         result = self._stops(applied, end_us) if is_stop else self._other_result(applied)
-        if result and fault.when != "after-send":
+        if result and fault.when not in BRIEF_CRASHES:
             table.pop("duration", None)
         primary = f"the primary {applied.primary}" if applied.is_leading else applied.primary
         result += "".join(self._lost_writes(applied, end_us))
@@ -407,7 +427,7 @@ class Narrator:
         return found[0] if links == own | {link[::-1] for link in own} else None
 
     def _lost_writes(self, applied: _Applied, end_us: int) -> Iterator[str]:
-        """Yield which writes the crashes of a fault lose after a message has left."""
+        """Yield which writes the crashes of a fault separate, or lose after a message has left."""
         fault = applied.fault
         for (node,) in applied.places if fault.ends_like in ("crash", "leave") else ():
             times_us = [applied.at_us + one * fault.interval_us for one in range(fault.count or 1)]
@@ -416,6 +436,8 @@ class Narrator:
             elif fault.waits_for_write:
                 span = self._span(node, applied, end_us)
                 times_us = [span[0]] if span else []
+            if fault.when == "between-writes":
+                yield from (self._survivors.get((node, at_us), "") for at_us in times_us)
             for entry in (one for at_us in times_us for one in self._lost[node, at_us]):
                 if entry.index >= applied.next_event and fault.state == "crash":
                     lost = entry.what
@@ -454,7 +476,7 @@ class Narrator:
             else:
                 is_long = (end_us if span[1] is None else span[1]) - span[0] > RESTART_US
                 is_joined = all(self._is_crashed_by_other(one, *span) for one in nodes)
-                if is_long and fault.when == "after-send":  # which is said to restart it at once
+                if is_long and fault.when in BRIEF_CRASHES:  # said to restart it at once
                     who = f"but {'together with another fault, ' if is_joined else ''}{who}"
                 elif is_joined and fault.kind == "fsync-fails":  # a `Program` may have gone on
                     who = f"together with another fault, {who}"
@@ -524,6 +546,18 @@ def describe_action(table: dict[str, Any], primary: str, links: tuple[Any, ...] 
         return describe_fault(table, primary, f"cut {primary} off from all others")
     cut = f"the links {listed}" if 0 < len(listed) <= _LINKS_MAX else "some links"
     return describe_fault(table, primary, f"cut {cut} ({shape})")
+
+
+def _describe_writes(writes: list[Write]) -> str:
+    """Return what some writes change: "its writes of term and log[3] (deleted)"."""
+    names = []
+    for write in writes:
+        for item, key, _, is_deleted in write:
+            name = stored_item({"item": item, "key": key})
+            names.append(f"{name} (deleted)" if is_deleted else name)
+    if len(names) > _CHANGES_MAX:
+        names[_CHANGES_MAX - 2 : -1] = [f"{len(names) - _CHANGES_MAX + 1} others"]
+    return f"its {'writes' if len(writes) > 1 else 'write'} of {join_names(names)}"
 
 
 def _name_of(timer: object) -> str:

@@ -75,6 +75,7 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     """When to crash. `before-durable` and `after-durable` crash the node at its next disk write;
     `duration` includes the wait for that write. `after-send` crashes it for 1 ms just after it
     sends, to catch a reply sent before a write is durable (set `fsync` above 0).
+    `between-writes` crashes it for 1 ms in the next handler that makes more than `writes` writes.
     """
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""
@@ -116,6 +117,8 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     """The step that ends the fault, just before its message is sent."""
     share: Probability = 0.0
     """Probability that a message is lost."""
+    writes: Annotated[int, Meta(ge=1, le=10**9)] = 1
+    """How many of the handler's writes survive a crash `between-writes`."""
 
     @property
     def rule(self) -> Rule:
@@ -293,6 +296,8 @@ def _check_options(made: Fault, found: Mapping[Any, Any], where: str) -> None:
         parse.reject(f"{where}, interval", found["interval"], "2us or more")
     if (made.state == "one-link") != bool(made.peer):
         parse.reject(where, found, "the key peer if the state is 'one-link', and otherwise no peer")
+    if "writes" in found and made.when != "between-writes":
+        parse.reject(where, found, "the key writes only with when = 'between-writes'")
     if made.on and made.after:
         parse.reject(where, found, "only one of the keys on and after")
     if made.until and made.until.nth == "every":

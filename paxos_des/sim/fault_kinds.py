@@ -65,8 +65,8 @@ RULES: dict[FaultKind, Rule] = {
     "heal": Rule(
         "heal", "node", "A failed node handles messages again.", hits="servers", ends=("fail",)),
     "crash": Rule(
-        "crash", "node", "The node stops, and loses what is not on disk.", (), ("when", "duration"),
-        needs="disk", lasts=True, stops="down"),
+        "crash", "node", "The node stops, and loses what is not on disk.",
+        (), ("when", "writes", "duration"), needs="disk", lasts=True, stops="down"),
     "restart": Rule(
         "restart", "node", "The node starts again with what is on its disk.", ends=("crash",)),
     "pause": Rule(

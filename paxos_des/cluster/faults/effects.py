@@ -9,6 +9,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.sim.scripted_timers import ScriptedTimers
+from paxos_des.sim.storage import BRIEF_CRASHES
 
 Place = tuple[NodeId, ...]
 """A node, or the two ends of a directed link."""
@@ -87,7 +88,7 @@ class Effects:
         self.failed_until_healed = {name for name, it in self._machines.items() if it.is_failed}
         for fault, effect in self.by_fault.items():
             is_due = 0 < fault.length_us <= self._network.env.now - fault.at_us
-            stays = effect.lasting and not fault.rule.corrupts and fault.when != "after-send"
+            stays = effect.lasting and not fault.rule.corrupts and fault.when not in BRIEF_CRASHES
             goes_on = fault.count or (fault.rule.corrupts and fault.length_us)
             effect.is_cut_short = effect.has_target and bool(stays or goes_on) and not is_due
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, Failure, is_same_bug
@@ -85,7 +86,10 @@ def searched_scenario(failure: Failure) -> Scenario:
     if isinstance(given := failure.found.get(DEFAULT_SEARCH), list):
         return scenario.with_given_keys(("protocol", "params", *map(str, given)))
     varied = failure.found.get(BEFORE_VARYING)
-    free = varied if isinstance(varied, dict) else {}
+    free = set(varied) if isinstance(varied, dict) else set()
+    faults = filter(None, map(fault_of, (failure.original or failure).schedule))
+    if any(fault.when == "between-writes" for fault in faults):
+        free.add("disk_faults")  # see `may_split_writes`
     return scenario.with_given_keys(key for key in scenario.to_full_dict() if key not in free)
 
 

@@ -226,7 +226,7 @@ def _simpler_options(fault: Fault) -> Iterator[Fault]:
     if fault.duration_us is not None:
         yield replace(fault, duration_us=None)
     if fault.when != "now":
-        yield replace(fault, when="now")
+        yield replace(fault, when="now", writes=1)
     if fault.when == "after-send" and fault.duration_us:  # without a message, it crashes at its end
         yield replace(fault, when="now", at_us=fault.at_us + fault.duration_us, duration_us=1)
     if fault.ways == "both":
