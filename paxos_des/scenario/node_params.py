@@ -2,15 +2,12 @@
 
 import json
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
-from contextvars import ContextVar
 from typing import Any
 
 from paxos_des.names import did_you_mean
 from paxos_des.node.params import default_params
 from paxos_des.scenario.parse import WrittenAs, reject
 
-_ALSO_KNOWN: ContextVar[Iterable[str]] = ContextVar("_ALSO_KNOWN", default=())
 _KINDS: tuple[tuple[Any, str], ...] = (
     (bool, "true or false"),
     (int | float, "a number"),
@@ -69,20 +66,10 @@ def _is_json(value: object) -> bool:
 AnyParams = WrittenAs[Params, "table", _parse]
 
 
-@contextmanager
-def allowing_params(names: set[str]) -> Iterator[None]:
-    """Let a scenario carry these params for other protocols that will replace its own."""
-    token = _ALSO_KNOWN.set(names)
-    try:
-        yield
-    finally:
-        _ALSO_KNOWN.reset(token)
-
-
 def check_params(given: Params, classes: Iterable[type]) -> None:
     """Refuse a name that no class declares, and a value of another kind than the default."""
     declared = list(map(default_params, classes))
-    known = sorted({name for one in declared for name in one}.union(_ALSO_KNOWN.get()))
+    known = sorted({name for one in declared for name in one})
     for name, value in given.items():
         if name not in known:
             allowed = f"one of {', '.join(known)}" if known else "none, as the protocol has none"

@@ -10,12 +10,14 @@ from contextlib import suppress
 from typing import Any
 
 from paxos_des.errors import ScenarioError
-from paxos_des.names import group_of
+from paxos_des.names import did_you_mean, group_of
 from paxos_des.node.params import default_params
 from paxos_des.scenario.groups import DEFAULT_NODES
+from paxos_des.scenario.incomplete import incomplete_scenario, is_complete
+from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
-from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.support.text import warn_about_input
 from paxos_des.sweep.early_retries import (
     without_early_retries,
@@ -36,8 +38,8 @@ def with_own_counts(
         return found
     protocol = keys.get("protocol") or protocol
     base = Scenario()
-    with suppress(ScenarioError):  # the scenario may be valid only with these keys
-        base = as_scenario(scenario, protocol=protocol)
+    with suppress(ScenarioError):  # `common_scenario` reports it
+        base = incomplete_scenario(scenario, protocol, {})
     definition = _definition(protocol or base.protocol)
     for key, own in ACCEPTOR_KEYS.items():
         if key not in keys or not definition.kinds:
@@ -102,7 +104,11 @@ def without_foreign_params(
         return changes
     of_params = {key: changes[key] for key in changes if key.partition(".")[0] == "params"}
     params = common.parse(of_params, "").get("params", common.params)
-    foreign = declared - declared_params([changes["protocol"]])
+    own = declared_params([changes.get("protocol", common.protocol)])
+    foreign, known = declared - own, sorted(declared | own)
+    for name in params:
+        if name not in known:
+            reject("params", name, f"one of {', '.join(known)}", did_you_mean(name, known))
     if foreign.isdisjoint(params):
         return changes
     others = {key: changes[key] for key in changes if key not in of_params}
@@ -130,7 +136,7 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     """Apply changes, translating the acceptor counts for a custom protocol."""
     protocol = _definition(changes["protocol"]) if "protocol" in changes else common.definition
     if not protocol.kinds:
-        return common.replace(**changes)
+        return _completed(common, changes)
     if "failed_acceptors" in common.fields:
         changes = _shared_counts(common, protocol, changes) | changes
     failed = changes.pop("failed_acceptors", 0)
@@ -140,13 +146,23 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
         changes = {
             "nodes": _given_sizes(common, protocol)
         } | changes  # it may name only some groups
-    scenario = common.replace(**changes)
+    scenario = _completed(common, changes)
     if not failed:
         return scenario
     counts = {group_of(names[0]): count for names, count in scenario.failed_groups}
     group = acceptors_of(protocol, "failed_acceptors")
     counts[group] = max(failed, counts.get(group, 0))  # as in Paxos
     return scenario.replace(failed_nodes=counts)
+
+
+def _completed(common: Scenario, changes: dict[str, Any]) -> Scenario:
+    """Apply changes. A preset gives way here only if it could not do so for the fixed keys."""
+    try:
+        return common.replace(**changes)
+    except ScenarioError:
+        if is_complete(common):
+            raise
+    return common.with_users_keys(("", changes))
 
 
 def _resized(

@@ -1,11 +1,15 @@
 """A sweep runs the combinations that the user meant, however their keys are given."""
 
-from itertools import permutations
+from itertools import combinations, permutations
 
 import pytest
+from shell import in_process
 
 from paxos_des import Node, Scenario
 from paxos_des.errors import InputError
+from paxos_des.scenario.keys import parse_setting
+from paxos_des.scenario.scenario import as_scenario
+from paxos_des.sweep import load_table, read_plan, rerun, sweep
 from paxos_des.sweep.plan import parse_vary, points_of
 
 STEADY = Scenario.named("steady")
@@ -60,3 +64,56 @@ def test_ambiguous_groups_are_rejected_with_quoting_that_works():
         parse_vary("protocol=" + ",".join(protocols))
 
     assert parse_vary(str(error.value).split("'")[1])[1] == protocols
+
+
+ROWS = [
+    ["quorums='flexible 2 2'", "acceptors=3"],
+    ["failed_acceptors=6", "acceptors=13"],
+    ["arrival_rate=500", "arrivals='poisson'"],
+    [f"protocol='{__file__}:Echo'", "nodes=9", "faults=[{at='5ms',fail='node-7'}]"],
+    [
+        "latency_matrix={east={west='2ms'},west={east='2ms'}}",
+        "regions={'*'='east',acceptor-6='west'}",
+        "acceptors=7",
+    ],
+]
+"""In each, some of the keys are invalid without the others."""
+
+
+def swept(way, fixed, varied, folder):
+    brief = {"replications": 1, "deadline": "10ms", "diagnose": False}
+    lists = [one.replace("=", "=[", 1) + "]" for one in varied]
+    file = folder / "steady.toml"
+    if way == "keywords":
+        return sweep(dict(map(parse_vary, lists)), **dict(map(parse_setting, fixed)), **brief)
+    if way == "file":
+        file.write_text("\n".join(["from='steady'", *fixed]))
+        return sweep(dict(map(parse_vary, lists)), str(file), **brief)
+    if way == "plan":
+        file.write_text("\n".join(["[scenario]", *fixed, "[vary.case.only]", *varied]))
+        return sweep(**read_plan(file), **brief)
+    options = [*(f"--set={one}" for one in fixed), *(f"--vary={one}" for one in lists)]
+    options += ["--replications=1", "--deadline=10ms", "--jobs=1", f"--out={folder}"]
+    assert in_process("sweep", *options)[::2] == (0, "")
+    return load_table(folder / "table.parquet")
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize("way", ["keywords", "file", "plan", "options"])
+@pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0].partition("=")[0])
+def test_a_valid_row_runs_whichever_of_its_keys_are_varied(row, way, tmp_path):
+    always = ["horizon='50ms'", "client_routing='sticky'"]
+    expected = as_scenario("steady", settings=[*row, *always])
+
+    for count in range(1, len(row)):
+        for varied in combinations(row, count):
+            fixed = [one for one in row if one not in varied]
+            table = swept(way, [*fixed, *always], varied, tmp_path)
+            assert rerun(table, 0).scenario == expected, varied
+
+
+def test_invalid_rows_are_rejected_for_their_own_values():
+    with pytest.warns(UserWarning, match=r"acceptors=3 \(failed_acceptors: expected 0 to 3"):
+        sweep({"acceptors": [3, 13]}, failed_acceptors=6, horizon="1100ms", replications=1)
+    with pytest.raises(InputError, match="expected 0 to 3, got 6"):
+        sweep({"acceptors": [3]}, failed_acceptors=6)
