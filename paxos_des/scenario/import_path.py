@@ -10,7 +10,7 @@ from typing import NamedTuple
 from paxos_des.errors import INSTALLED, ScenarioError
 from paxos_des.scenario.project_layout import (
     all_imports,
-    content_of,
+    bytes_in,
     package_root,
     project_root,
     source_of_module,
@@ -18,8 +18,8 @@ from paxos_des.scenario.project_layout import (
 from paxos_des.support.source_finder import FALLBACKS
 
 REMEDY = (
-    "run each project in its own process and directory, or make each a package with relative "
-    "imports"
+    "run each project in its own process, with no other project on the import path, or make each "
+    "a package with relative imports"
 )
 _HOMES: dict[Path, str] = {}
 """The directories from which files were loaded. Each has the string that we put on `sys.path`,
@@ -36,7 +36,7 @@ class ForeignImport(NamedTuple):
     is_fatal: bool  # two protocols need this name, or it would mix two versions of a package
 
     def differs(self) -> bool:
-        return self.own is None or content_of(self.own) != content_of(self.found)
+        return self.own is None or bytes_in(self.own) != bytes_in(self.found)
 
     def __str__(self) -> str:
         why = f"instead of {self.own}" if self.own else "from an earlier protocol's project"
@@ -91,7 +91,7 @@ def foreign_imports(file: Path, package: str = "") -> Iterator[ForeignImport]:
             is_foreign = own is not None and name != top
         elif own is None:
             is_foreign = is_in_use and not is_chosen and folder not in nearby
-        elif own.name == "__init__.py" and not content_of(own).strip():
+        elif own.name == "__init__.py" and not bytes_in(own).strip():
             is_foreign = False  # likewise a test directory
         elif root is None or root in nearby:
             is_foreign = found != file.with_name("__init__.py")  # as for raft/raft.py

@@ -69,7 +69,7 @@ def package_files(file: Path, root: Path) -> list[Path]:
 def direct_imports(file: Path, package: str, start: Path) -> Iterator[Import]:
     """Yield the imports of a file in a package, which runs as part of the protocol in `start`."""
     roots = start.parent, package_root(start), *project_folders(start.parent), file.parent
-    for name in imported_names(content_of(file)) or ():
+    for name in imported_names(bytes_in(file)) or ():
         parts = name.lstrip(".").split(".")
         level, absolute = len(name) - len(name.lstrip(".")), name
         if not level and (parts[0] in sys.stdlib_module_names or is_of_package(name)):
@@ -128,7 +128,7 @@ def imported_names(source: bytes) -> list[str] | None:
     return names
 
 
-def content_of(file: Path) -> bytes:
+def bytes_in(file: Path) -> bytes:
     """Return the bytes of a file, which may have been deleted since it was imported."""
     return file.read_bytes() if isfile(file) else b""  # noqa: PTH113 - never raises
 
