@@ -11,7 +11,7 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import Node, Request
-from paxos_des.sweep import summarize, sweep
+from paxos_des.sweep import plot_metric, summarize, sweep
 from paxos_des.sweep.cautions import remark_on_throughput
 from paxos_des.sweep.start_up import is_from_start_up
 
@@ -149,6 +149,21 @@ def test_a_run_is_not_too_short_if_no_retry_would_help(keys):
     throughput, remark = throughput_and_remark(protocol=Server, **keys)
 
     assert (throughput < 45, remark) == (True, "")
+
+
+@pytest.mark.parametrize(
+    ("vary", "metric", "note"),
+    [
+        ({"params.election": [0.3]}, "latency_p99", "incl. start-up"),
+        ({"drop": [0.1]}, "throughput", "run too short"),
+    ],
+)
+def test_a_figure_has_the_same_notes(vary, metric, note):
+    table = sweep(vary, protocol=Server, replications=2, diagnose=False)
+
+    (axes,) = plot_metric(table, y=metric).figure.axes
+
+    assert note in axes.get_title("right")
 
 
 def test_only_an_unknown_run_with_a_quorum_is_explained():
