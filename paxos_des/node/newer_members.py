@@ -3,7 +3,7 @@
 import dis
 import sys
 from inspect import isfunction, unwrap
-from itertools import pairwise
+from itertools import pairwise, product
 from types import CodeType, FrameType
 from typing import Any, TypeVar, cast
 
@@ -32,6 +32,15 @@ def has_check_signature(attribute: str, function: Any) -> bool:  # noqa: ANN401 
     """Return whether something can be called as a `model`, or else as an invariant."""
     counts = (2, 3) if attribute == "model" else (1, 2)
     return callable(function) and any(accepts(function, count) for count in counts)
+
+
+def unwrap_static_checks(kind: type) -> None:
+    """Let a class body list its static methods as checks. There, they are not yet functions."""
+    for base, name in product(kind.__mro__, ("invariants", "eventually")):
+        checks = vars(base).get(name, ())
+        if type(checks) in (list, tuple) and staticmethod in map(type, checks):
+            functions = (one.__func__ if type(one) is staticmethod else one for one in checks)
+            setattr(base, name, type(checks)(functions))
 
 
 def inherit_from_mixins(kind: Any, owner: type) -> None:  # noqa: ANN401 - a node class

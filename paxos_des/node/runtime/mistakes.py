@@ -55,12 +55,25 @@ def refuse_shared_state(kind: type[Node]) -> None:
         for name, value in vars(one).items():
             if type(value) in _IMMUTABLE:  # most members, and quicker than `isinstance`
                 continue
+            if _is_dispatch_table(value):
+                continue
             if isinstance(value, _CONTAINERS) and not _is_setting(kind, name, value):
                 message = (
                     f"{kind.__name__}.{name}: expected attributes that belong to one node, got a "
                     f"{type(value).__name__} that all nodes share: create it in on_start"
                 )
                 refuse(TypeError(message))
+
+
+def _is_dispatch_table(value: object) -> bool:
+    """Return whether a dict holds only functions, or maps message classes to method names."""
+    if not (isinstance(value, dict) and value):
+        return False
+    return all(
+        isinstance(handler, FunctionType | staticmethod)
+        or (isinstance(key, type) and isinstance(handler, str))
+        for key, handler in value.items()
+    )
 
 
 def _is_setting(kind: type[Node], name: str, value: object) -> bool:
