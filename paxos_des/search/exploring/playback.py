@@ -10,6 +10,7 @@ from paxos_des.search.exploring.moves import NodeStep
 from paxos_des.search.exploring.scope import Scope
 from paxos_des.search.exploring.timetable import Timetable
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.answers import with_unanswered_noted
 from paxos_des.search.failures.failure import note_on_checks
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
@@ -48,7 +49,9 @@ def failure_of_steps(
                 current_checks(scenario, scope.selected)
             )
             if failure := Failure.of(run.scenario, run.schedule(), run.violation.check, found):
-                return failure
+                # Otherwise, a replay would blame a fix for responses that the protocol never sent.
+                needs_note = failure.scenario.definition.kinds and not failure.violation.runaway
+                return with_unanswered_noted(failure) if needs_note else failure
     return None
 
 
