@@ -5,6 +5,7 @@ send if they answer nothing.
 from itertools import permutations, starmap
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.names import group_of
 from paxos_des.node.runtime.messages import Reply, Request
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
@@ -33,14 +34,18 @@ def why_clients_are_missing(cluster: Cluster, wanted: Scenario) -> str | None:
     """Return a sentence if a process waits for requests, although its code did not show that. The
     user's own scenario tells whether they `wanted` a run without clients.
     """
-    node = max(cluster.roster.awaiting_requests, default=None)
-    if node is None or cluster.scenario.names_asked:
+    waiting, scenario = cluster.roster.awaiting_requests, cluster.scenario
+    if not waiting or scenario.total_requests or scenario.clients_ask != "auto":
         return None
-    if "requests" in wanted.given_keys or ("clients" in wanted.given_keys and not wanted.clients):
+    if scenario.definition.contacts(scenario.rules).serving:
         return None
+    given = wanted.given_keys - {key for key, value in wanted._removed_workload if value}
+    if "requests" in given or ("clients" in given and not wanted.clients):
+        return None
+    groups = ",".join(sorted(set(map(group_of, waiting))))
     return (
-        f"{node} waits for a Request, but no client sends one (set clients and requests, or "
-        "requests=0 to test without them)"
+        f"{max(waiting)} waits for a Request, but no client sends one (set clients_ask={groups}, "
+        "or requests=0 to test without clients)"
     )
 
 

@@ -13,6 +13,7 @@ from paxos_des.node.runtime.own_methods import (
     calls_on_request,
     own_methods,
     reads_member,
+    replaced_by_run,
     uses_member,
 )
 from paxos_des.support.code_caches import code_cache
@@ -28,7 +29,26 @@ def unused_members(kind: type[Node], *, is_role: bool) -> tuple[str, ...]:
     """Return a warning for each such member. `is_role`: the class replaces a role of Paxos."""
     if is_of_package(kind):
         return ()
-    return (*_misspelt(kind), *_misplaced(kind), *(_missed_requests(kind) if is_role else ()))
+    missed = _missed_requests(kind) if is_role else ()
+    return (*_disabled_by_run(kind, is_role=is_role), *_misspelt(kind), *_misplaced(kind), *missed)
+
+
+def _disabled_by_run(kind: type[Node], *, is_role: bool) -> Iterator[str]:
+    """Yield a warning for each handler, inherited or not, that the class's `run` disables."""
+    if is_role and not own_methods(kind).has_run:
+        return
+    harmless = {"on_request"}  # of the built-in handlers; a role's `on_message` takes requests
+    if is_role and calls(kind, "receive"):  # `run` is meant to handle the messages
+        harmless.add("on_message")
+    for name in replaced_by_run(kind, ("on_start", "on_restart", "on_message", "on_request")):
+        home = next(base for base in kind.__mro__ if name in vars(base))
+        if is_of_package(home) and name in harmless:
+            continue
+        owner = "the class" if home is kind else f"its subclass {kind.__name__}"
+        yield (
+            f"{home.__name__}.{name} is never called: {owner} has `run`, which takes its place "
+            "(to keep the handlers, rename `run` and start it as a process in on_start)"
+        )
 
 
 def _misspelt(kind: type[Node]) -> Iterator[str]:

@@ -9,8 +9,8 @@ from paxos_des.names import did_you_mean, group_of
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.topology import Names
-from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.rules import NodeCounts
+from paxos_des.scenario.unserved_clients import fit_workload
 
 DEFAULT_NODES = 3
 _NODES_MAX = 1_000
@@ -54,6 +54,7 @@ def fit_groups(
 
     `before` holds the values from before the `given` ones were applied.
     """
+    fit_workload(values, given, protocol, where, before or {})
     groups, counts = tuple(protocol.kinds), dict(values["nodes"].groups)
     if not groups:
         return
@@ -66,30 +67,6 @@ def fit_groups(
     names = (f"{group}-{index}" for group in groups for index in range(counts[group]))
     if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):
         values["first_contact"] = "highest"
-    if values["clients_ask"] == "auto" and not protocol.groups_asked:
-        is_adapted = before is not None and _is_workload_adapted(before, values["requests"])
-        if is_adapted and (not values["requests"] or protocol.groups_with_processes):
-            return
-        is_wanted = values["requests"] and ("requests" in given or "protocol" not in given)
-        if is_wanted and protocol.groups_with_processes:  # they may wait for requests only rarely
-            return
-        if given.get("requests"):
-            reject(
-                f"{where}requests", given["requests"], f"0, as {protocol.name} has no on_request"
-            )
-        unasked = {"requests": 0, "clients": 0, "stop_when": "horizon"}
-        values |= {key: value for key, value in unasked.items() if key not in given}
-
-
-def _is_workload_adapted(before: Mapping[str, Any], requests: int) -> bool:
-    """Return whether this workload was already meant for a protocol without request handlers.
-
-    Resetting it again would undo keys that the user has set, and remove clients that a schedule
-    may name.
-    """
-    if before["requests"] != requests or before["clients_ask"] != "auto":
-        return False
-    return not definition_of(before["protocol"]).groups_asked
 
 
 def failed_in(groups: Mapping[str, Names], voters: Names, failed: int | NodeCounts) -> Names:

@@ -231,7 +231,17 @@ def a_sticky_client_waits_at_a_dead_node(keys):
     return not run_of(load | keys, protocol=Responds, failed_nodes=1).finished
 
 
+class OnlySleeps(Node):
+    def run(self):
+        yield self.sleep(1)
+
+
+def run_attracts_clients(keys):
+    return Scenario(protocol=OnlySleeps, **keys).clients > 0
+
+
 SYMPTOMS = [
+    ("rules", run_attracts_clients),
     ("rules", a_sticky_client_waits_at_a_dead_node),
     ("rules", timeouts_are_tied),
     ("rules", an_invariant_cannot_draw),

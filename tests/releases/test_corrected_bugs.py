@@ -77,6 +77,12 @@ class P(Node):
         yield self.sleep(np.random.rand())
         self.learned(0, BUG)
 """
+UNSERVED = """
+class P(Node):
+    def run(self):
+        yield self.receive(int, timeout=1)
+        self.learned(0, BUG)
+"""
 STICKY = """
 class P(Node):
     def on_request(self, request):
@@ -100,6 +106,7 @@ PROTOCOLS = {
     ),
     "chain": (CHAIN, "self.name", "'same'"),
     "starts_run": (STARTS_RUN, "1 / 0", "1"),
+    "unserved": (UNSERVED, "self.name", "1"),
     "sticky": (STICKY, "1 / 0", "1"),
     "variant": (VARIANT, "self.storage.clear()", "random.random()"),
 }

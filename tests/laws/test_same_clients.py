@@ -1,0 +1,232 @@
+"""A protocol's clients depend neither on how it starts processes, nor on the order of its keys."""
+
+import warnings
+from itertools import permutations, product
+from typing import NamedTuple
+
+import pytest
+from shell import in_process
+
+import paxos_des
+from paxos_des import Node, Request, Scenario, simulate
+from paxos_des.scenario.scenario import as_scenario
+from paxos_des.search import explore
+from paxos_des.search.drawing.fitter import Fitter
+from paxos_des.search.failures.shell_commands import scenario_words
+from paxos_des.testing import UntestedWarning
+
+pytestmark = pytest.mark.interpreter
+OWN = Scenario.named("own")
+CALM = Scenario(clients=2, requests=6, horizon="1s")
+
+
+class Run(Node):
+    def run(self):
+        while True:
+            yield from self.step()
+
+
+class EnvProcess(Node):
+    def on_start(self):
+        self.env.process(self.loop())
+
+    def loop(self):
+        while True:
+            yield from self.step()
+
+
+class StartProcess(EnvProcess):
+    def on_start(self):
+        self.start_process(self.loop())
+
+
+STYLES = Run, EnvProcess, StartProcess
+
+
+class Serves:
+    def step(self):
+        self.reply((yield self.receive(Request))[1])
+
+
+class ServesAnything:
+    def step(self):
+        self.reply((yield self.receive())[1])
+
+
+class WrapsCalls(ServesAnything):
+    def receive(self, *kinds):
+        return super().receive(*kinds)
+
+    def reply(self, request):
+        super().reply(request)
+
+
+class Replicates:
+    def step(self):
+        _, request = yield self.receive(Request)
+        self.send("back-0", {"request": request})
+        self.reply(request)
+
+
+class Stores:
+    def step(self):
+        self.storage["last"] = (yield self.receive())[1]["request"]
+
+
+class RepliesLater:
+    def step(self):
+        self.reply((yield self.receive())[1]["request"])
+
+
+class Relays:
+    def step(self):
+        self.send("back-0", (yield self.receive())[1])
+
+
+class Forwarded(NamedTuple):
+    request: object
+
+
+class Wraps:
+    def step(self):
+        self.send("back-0", Forwarded((yield self.receive())[1]))
+
+
+class Unwraps:
+    def step(self):
+        self.reply((yield self.receive(Forwarded))[1].request)
+
+
+class Ticks:
+    def step(self):
+        self.send("back-0", {"request": None})
+        yield self.sleep(0.5)
+
+
+class Hides:
+    def step(self):
+        _, request = yield self.receive(vars(paxos_des)["Request"])
+        vars(Node)["reply"](self, request)
+
+
+def node_class(role, style):
+    name = role.__name__ + style.__name__
+    return globals().setdefault(name, type(name, (role, style), {"__module__": __name__}))
+
+
+def workload_of(scenario):
+    return scenario.clients, scenario.requests, scenario.stop_when
+
+
+@pytest.mark.parametrize(
+    ("front", "back", "asked"),
+    [
+        (Replicates, Stores, ("front",)),
+        (Replicates, RepliesLater, ("front",)),
+        (ServesAnything, Stores, ("front",)),
+        (WrapsCalls, Stores, ("front",)),
+        (Wraps, Unwraps, ("front",)),
+        (Relays, Serves, ("front", "back")),
+        (Relays, ServesAnything, ("front", "back")),
+        (Serves, ServesAnything, ("front", "back")),
+        (Ticks, Stores, ()),
+    ],
+)
+def test_clients_contact_the_same_groups_in_every_style(front, back, asked):
+    for first, second in product(STYLES, repeat=2):
+        protocol = {"front": node_class(front, first), "back": node_class(back, second)}
+
+        run = simulate(CALM, protocol=protocol, seed=0)
+
+        assert (run.scenario.groups_asked, run.verdict) == (asked, "ok")
+        assert run.stats.answered == (6 if asked else 0)
+
+
+@pytest.mark.parametrize("style", STYLES)
+def test_a_relay_that_is_not_recognised_is_named(style):
+    protocol = {"front": node_class(Relays, style), "back": node_class(Replicates, style)}
+
+    with pytest.warns(UntestedWarning, match=r"receive\(\) in front .*clients_ask=back,front"):
+        simulate(CALM, protocol=protocol, seed=0)
+
+
+@pytest.mark.parametrize("style", STYLES)
+def test_searches_give_no_clients_to_a_protocol_without_requests(style):
+    protocol = {"front": node_class(Ticks, style), "back": node_class(Stores, style)}
+
+    found = explore(CALM, protocol=protocol, nodes={"front": 1, "back": 1})
+
+    assert found.verdict != "violated"
+    assert workload_of(Fitter({"protocol": protocol}).simplest) == (0, 0, "horizon")
+
+
+@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("more", [{"drop": 0}, {"clients": 2}, {"stop_when": "learned"}])
+def test_clients_ask_works_wherever_it_is_set(style, more, tmp_path):
+    protocol = Scenario(protocol=node_class(Hides, style)).protocol
+    keys = {"protocol": protocol, "clients_ask": "node", **more}
+    path, found = tmp_path / "scenario.toml", []
+    for order in permutations(keys.items()):
+        for count in range(len(order) + 1):
+            lines = [f"{key}={value!r}" for key, value in order]
+            path.write_text("\n".join(["from='own'", *lines[:count]]))
+            settings = [f"{key}={value}" for key, value in order[count:]]
+            found.append(Scenario.load(path, settings=settings))
+    found.append(OWN.replace(protocol=protocol).replace(**more).replace(clients_ask="node"))
+
+    assert set(map(workload_of, found)) == {workload_of(OWN.replace(**more))}
+
+
+@pytest.mark.parametrize("style", STYLES)
+def test_the_advice_about_missing_clients_works(style):
+    protocol = Scenario(protocol=node_class(Hides, style)).protocol
+
+    code, output, errors = in_process("run", "own", "--protocol", protocol)
+    advised = as_scenario("own", protocol=protocol, settings=["clients_ask=node"])
+
+    assert (code, "clients_ask=node" in output + errors) == (3, True)
+    assert simulate(CALM, protocol=protocol, clients=1).verdict == "unknown"
+    with warnings.catch_warnings(action="error"):
+        assert simulate(advised, seed=0).stats.answered == OWN.requests
+
+
+@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize("keys", [{}, {"clients_ask": "node"}, {"rules": 2}])
+def test_printed_code_and_commands_give_the_same_workload(style, keys):
+    base = OWN.replace(protocol=node_class(Hides, style), **keys)
+    for (clients, requests), end in product([(0, 0), (3, 0), (3, 5)], ["horizon", "answered"]):
+        scenario = base.replace(clients=clients, requests=requests, stop_when=end)
+
+        assert eval(repr(scenario)) == scenario  # noqa: S307
+        for kept in ([], ["requests"]):
+            name, _, protocol, *options = scenario_words(scenario, kept)
+            assert as_scenario(name, protocol=protocol, settings=options[1::2]) == scenario
+
+
+@pytest.mark.parametrize("requests", [0, 2])
+def test_a_class_with_run_keeps_its_digest_if_the_user_sets_requests(requests):
+    protocol = node_class(Hides, Run)
+    scenarios = (
+        OWN.replace(protocol=protocol, requests=requests, rules=2),
+        OWN.replace(protocol=protocol, requests=requests),
+        OWN.replace(protocol=protocol).replace(requests=requests),
+        as_scenario("own", protocol=protocol, settings=[f"requests={requests}"]),
+    )
+
+    assert len({simulate(scenario, seed=0).digest for scenario in scenarios}) == 1
+
+
+def test_rules_2_send_requests_to_every_class_with_run():
+    protocol = {"front": node_class(Ticks, EnvProcess), "back": node_class(Stores, Run)}
+
+    run = simulate(CALM, protocol=protocol, rules=2)
+
+    assert (run.scenario.groups_asked, run.first_violation.exception) == (("back",), "TypeError")
+
+
+def test_rules_2_miss_a_relay_whenever_they_are_set():
+    protocol = {"front": node_class(Wraps, EnvProcess), "back": node_class(Unwraps, EnvProcess)}
+
+    late = OWN.replace(protocol=protocol).replace(rules=2)
+
+    assert (late, late.clients) == (OWN.replace(protocol=protocol, rules=2), 0)
