@@ -16,7 +16,7 @@ KEY_GROUPS = {
     "The network": """delay drop duplicate links bandwidth transport transport_retry latency_matrix
         regions intra_region_delay pump pump_wait pump_skip""",
     "Faults": """faults nemesis random_failures failed_acceptors failed_leaders failed_nodes
-        failure_probability failed_at failed_for failed_order""",
+        failure_probability failed_at failed_for failed_order fault_jitter horizon_jitter""",
     "Requests": """clients requests state_machine operations key_count max_in_flight arrivals
         think_min think_max interarrival_min interarrival_max arrival_rate clients_ask first_contact
         client_routing

@@ -60,10 +60,11 @@ def check_choice(choice: Choice, scenario: Scenario, where: str = "schedule") ->
     fault needs. The ScheduleError begins with `where`.
     """
     place = choice.key.place
-    if choice.key.kind in ("nemesis", "fault"):
+    if choice.key.kind in ("nemesis", "fault", "jitter"):
         if place != (NEMESIS,):
             _reject(where, f"expected node {NEMESIS!r}, got {describe_input(place[0])}")
-        _check_fault(choice, scenario, where)
+        if choice.key.kind != "jitter":
+            _check_fault(choice, scenario, where)
         return
     links = prepare(scenario).plan.links
     for name in place:

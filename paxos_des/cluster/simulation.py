@@ -100,11 +100,11 @@ class Simulation:
     ) -> None:
         add_to_count(1)
         scenario = as_scenario(scenario)
-        self.scenario, self.choices, self.trace = scenario, choices, trace
+        self.choices, self.trace = choices, trace
         stop_at = None if stop_at is None else current_checks(scenario, stop_at)
         self.suite = make_check_suite(scenario, current_checks(scenario, checks), trace)
         self.cluster = Cluster(scenario, choices, trace, env)
-        self.env = self.cluster.env
+        self.scenario, self.env = self.cluster.scenario, self.cluster.env
         self.suite.stop_on_violation(self.env.stop, stop_at)
         self._stop_at = stop_at
         self._finalizers: AbstractContextManager[None] | None = None  # of its `with` block
@@ -178,6 +178,8 @@ class Simulation:
         scenario, cluster, env = self.scenario, self.cluster, self.env
         if scenario.has_script or scenario.random_failures or scenario.has_timed_failures:
             return  # a fault may come at any time, and deadlines then start again
+        if cluster.given_scenario.fault_jitter_us:
+            return  # a horizon that suits this offset may be too short for the scenario
         assert scenario.liveness_deadline_us is not None, scenario.name
         injector = cluster.fault_injector
         ends_us = [fault.at_us + fault.length_us for fault in scenario.faults]

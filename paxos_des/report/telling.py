@@ -69,7 +69,7 @@ def outline_of(run: Run) -> Story:
     """
     view = view_of(run.scenario)
     recorder = Recorder(has_all_checks=False)
-    recorder.narrator = Narrator(run.scenario)
+    recorder.narrator = Narrator(run.scenario.shifted(run.fault_offset_us))
     return Story(run, recorder, view.wording, view.reader, entries=_outline(run))
 
 

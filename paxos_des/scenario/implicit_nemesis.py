@@ -29,13 +29,14 @@ def keeping_nodes_down(scenario: Scenario) -> Scenario:
 def _may_have_stopped_nodes(scenario: Scenario, at_us: int) -> bool:
     if scenario.may_fail_nodes and scenario.failed_at_us <= at_us:
         until_us = scenario.failed_until_us
-        if until_us is None or until_us > at_us:
+        if until_us is None or until_us + scenario.fault_jitter_us > at_us:
             return True
     if any(rule.end_us is None or rule.end_us > at_us for rule in scenario.random_failures):
         return True
     endless = endless_faults(scenario, ()).values()
     for fault in scenario.faults:
-        outlasts = fault in endless or fault.at_us + fault.length_us > at_us
+        latest = fault.shifted(scenario.fault_jitter_us)
+        outlasts = fault in endless or latest.at_us + fault.length_us > at_us
         if fault.rule.stops and fault.at_us <= at_us and outlasts:
             return True
     return False

@@ -48,6 +48,18 @@ def validate(it: "Scenario") -> None:
         check_params(it.params, it.definition.classes)
     _check_names(it)
     _check_faults(it)
+    if it.fault_jitter_us:
+        _check_latest_faults(it)
+
+
+def _check_latest_faults(it: "Scenario") -> None:
+    """With the largest offset, a fault may outlast the nemesis or leave no time for a deadline."""
+    try:
+        _check_faults(it.shifted(it.fault_jitter_us))
+    except ScenarioError as error:
+        jitter = unparse_duration(it.fault_jitter_us)
+        error.args = (f"{error} (fault_jitter delays the faults by up to {jitter})",)
+        raise
 
 
 def _check_contradictions(it: "Scenario") -> None:

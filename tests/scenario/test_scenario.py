@@ -112,6 +112,8 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "failed_at_us",
         "failed_for_us",
         "failed_order",
+        "fault_jitter_us",
+        "horizon_jitter",
         "check_quorum",
         "bandwidth",
     )

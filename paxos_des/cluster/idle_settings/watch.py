@@ -23,10 +23,17 @@ from paxos_des.scenario.scenario import Scenario
 SUBJECTS_SHOWN = 4
 _TIMED = (
     "faults", "nemesis", "random_failures", "failed_at", "failed_for", "clocks", "receive_cost",
-    "send_cost", "pump", "bandwidth",
+    "send_cost", "pump", "bandwidth", "fault_jitter",
 )  # fmt: skip
 """Keys that a scheduled run leaves out."""
-RANDOM_KEYS = ("drop", "duplicate", "nemesis", "random_failures", "failure_probability")
+RANDOM_KEYS = (
+    "drop",
+    "duplicate",
+    "nemesis",
+    "random_failures",
+    "failure_probability",
+    "fault_jitter",
+)
 """Keys that need a seed."""
 _CALL_TAG = "call\n"
 """Marks a dropped call among the encoded doubts that a worker returns."""
@@ -49,7 +56,7 @@ def _is_used(subject: str, cluster: Cluster) -> bool:
     """Return whether a run has a setting, and refutes all doubts of its own scenario about it."""
     doubts = [
         one
-        for one in _doubts(cluster.scenario)
+        for one in _doubts(cluster.given_scenario)
         if one.subject == subject and not _is_observation(one)
     ]
     return bool(doubts) and all(

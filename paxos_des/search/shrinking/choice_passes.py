@@ -256,6 +256,7 @@ _KINDS_BY_SIMPLICITY: tuple[Kind, ...] = (
     "drop", "duplicate", "delay", "duplicate-delay", "timer", "delivery",
     "operation", "fsync", "cost", "torn-write", "random", "fault", "nemesis",
     "tie", "duplicate-tie", "fsync-fails", "misdirected", "corrupt", "failed", "chance", "system",
+    "jitter",
 )  # fmt: skip
 """The kinds whose sentence is the shortest come first."""
 

@@ -1,0 +1,37 @@
+"""The offset by which `fault_jitter` delays the faults of one run.
+
+The offset is a choice, so a run's schedule reproduces it without the seed. A `Cluster` and a
+`Failure` both replace their scenario with the shifted one, so the code behind them, including the
+shrinker, sees only fixed times.
+"""
+
+from paxos_des.cluster.faults.fault_injector import NEMESIS
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, stream_id
+
+_KEY = ChoiceKey("jitter", (NEMESIS,), "{}", 1)
+
+
+def choose_offset_us(scenario: Scenario, choices: ChoiceSource) -> int:
+    """Return a run's offset, which is 0 without a seed or an override.
+
+    A seed selects the same fraction of `fault_jitter` in every scenario, so `compare` can pair
+    runs.
+    """
+    if not scenario.fault_jitter_us:
+        return 0
+    size, drawn_us = scenario.fault_jitter_us + 1, 0
+    if choices.random is not None:
+        drawn_us = choices.random.bits(stream_id(_KEY.kind, _KEY.place), 0) * size >> 64
+    return int(choices.resolve(_KEY, drawn_us, 0, among=range(size)))
+
+
+def without_jitter(
+    scenario: Scenario, schedule: tuple[Choice, ...]
+) -> tuple[Scenario, tuple[Choice, ...]]:
+    """Describe the same run with fixed times, by moving the schedule's offset into the scenario."""
+    if not scenario.fault_jitter_us:
+        return scenario, schedule
+    offset_us = choose_offset_us(scenario, ChoiceSource(None, schedule))
+    others = tuple(override for override in schedule if override.key.kind != _KEY.kind)
+    return scenario.shifted(offset_us), others
