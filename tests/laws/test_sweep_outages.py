@@ -124,7 +124,7 @@ def test_no_result_is_plain_if_no_client_was_up(tmp_path):
     assert (point.estimate, point.high) == pytest.approx((0.25, 1), abs=0.02)
     with pytest.warns(UserWarning, match="throughput is a lower bound"):
         assert compare(table, "throughput", "outage", "none")["high"][0] == np.inf
-    assert plot_service(table).axes[0].get_title("right") == "clients were down  △ over"
+    assert plot_service(table).axes[0].get_title("right") == "clients were down  △ lower bound"
     table.drop(columns="unobserved").to_parquet(tmp_path / "older.parquet")
     with pytest.warns(UserWarning, match="wrong if a client was down"):
         assert len(summarize(load_table(tmp_path / "older.parquet"))) == 2

@@ -78,7 +78,7 @@ def test_the_figure_has_a_panel_unless_the_table_is_older():
     new, old = (plot_service(one, ["failed_nodes"], details=True) for one in (table, older))
 
     assert new.axes[-1].get_ylabel() == "longest time without\nan answer (s)"
-    assert new.axes[-1].get_title("right") == "△ over"
+    assert new.axes[-1].get_title("right") == "△ lower bound"
     assert len(old.axes) == len(new.axes) - 1
     assert "failed at = 1s" in new.get_supxlabel().replace("\n", " ")
 

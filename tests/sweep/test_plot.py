@@ -48,7 +48,7 @@ def test_what_is_beyond_the_deadline_is_marked_and_not_drawn_as_a_number(
     (mark,) = axes.texts
     assert mark.get_text() == "△"
     assert mark.xy == (2, 1)  # at the upper edge
-    assert axes.get_title("right") == "△ above the frame: over 10 ms"
+    assert axes.get_title("right") == "△ lower bound (top: over 10 ms)"
 
 
 def test_the_title_has_the_time_of_the_earliest_fault() -> None:
@@ -130,7 +130,7 @@ def test_known_latencies_beyond_the_deadline_are_drawn(table):
 def test_without_any_answer_the_lower_bounds_are_drawn(table):
     _, latency = plot_service(table.query("availability == 0"), ["acceptors"]).axes
 
-    assert (drawn_values(latency), latency.get_title("right")) == ({99}, "△ over")
+    assert (drawn_values(latency), latency.get_title("right")) == ({99}, "△ lower bound")
 
 
 def test_violated_runs_have_a_panel_and_unmeasured_columns_have_none(table):
@@ -274,3 +274,17 @@ def test_the_notes_above_a_panel_are_on_separate_lines(table: pd.DataFrame) -> N
 
     assert axes.get_title("left").count("\n") > axes.get_title("right").count("\n")
     assert axes.get_title("right")
+
+
+@pytest.mark.parametrize("keys", [["acceptors", "drop"], ["drop", "acceptors"]])
+def test_of_two_keys_one_has_the_colours_and_the_other_the_line_styles(table, keys):
+    table = pd.concat([table.assign(drop=drop) for drop in (0, 0.1, 0.2)], ignore_index=True)
+    _, axes = new_figure()
+    plot_metric(table, axes, x="failed_acceptors", by=keys)
+    figure = plot_service(table, [*keys, "failed_acceptors"])
+
+    expected = [(colour, style) for colour in COLOURS[:3] for style in ("-", "--")]
+    for lines in (axes.lines, figure.legends[0].get_lines(), *(one.lines for one in figure.axes)):
+        looks = [(line.get_color(), line.get_linestyle()) for line in lines]
+        assert [look for look in looks if look[1] != "None"] == expected
+    assert {line.get_drawstyle() for line in axes.lines} == {"default"}

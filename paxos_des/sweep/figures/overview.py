@@ -42,8 +42,9 @@ from paxos_des.sweep.figures.panel import (
     Horizontal,
     Panel,
     changing,
+    connected,
     folded,
-    line_look,
+    line_looks,
     line_name,
     set_scale,
     with_cluster_names,
@@ -126,7 +127,8 @@ def plot_service(
                 row, column = cells[place, number]
                 axes = figure.add_subplot(grid[row, column], sharey=alike[0] if alike else None)
                 alike.append(axes)
-                _draw(axes, panel, horizontal, [one & facets[facet] for one in lines.values()])
+                in_facet = {values: line & facets[facet] for values, line in lines.items()}
+                _draw(axes, panel, horizontal, in_facet)
                 is_last = panel is panels[-1] or (row + 1, column) not in cells.values()
                 horizontal.label(axes, is_lowest=is_last)
                 title = _title(panel, table) or fill(axes.get_ylabel(), 28)
@@ -215,13 +217,14 @@ def _changed_keys(origin: Mapping[str, Any]) -> set[str]:
     return {key for point in origin.get("points", ()) for key in point["changes"]}
 
 
-def _draw(axes: Axes, panel: Panel, horizontal: Horizontal, lines: Sequence[pd.Series]) -> None:
+def _draw(
+    axes: Axes, panel: Panel, horizontal: Horizontal, lines: Mapping[tuple[Any, ...], pd.Series]
+) -> None:
     is_all_or_none = panel.is_share and panel.shown.dropna().isin((0, 1)).all()
-    between = "-" if is_all_or_none and horizontal.is_count else ":"
-    drawn = []
-    for number, is_in_line in enumerate(lines):
+    looks, drawn = line_looks(list(lines)), []
+    for number, is_in_line in enumerate(lines.values()):
         places = horizontal.places[is_in_line].sort_values()
-        look = line_look(number, len(lines)) | {"linestyle": between}
+        look = connected(looks[number], steps=is_all_or_none and horizontal.is_count)
         if horizontal.names:  # side by side, so that no interval hides another
             places = places + 0.6 * ((number + 0.5) / len(lines) - 0.5)
             look |= {"linestyle": "none", "markersize": 4}
@@ -262,15 +265,17 @@ def _add_legend(
     numbers = np.unique(np.linspace(0, len(lines) - 1, LEGEND_MAX).round().astype(int))
     room = BESIDE_LETTERS if is_beside else int(figure.get_figwidth() / LETTER_IN)
     labels = [folded(", ".join(map(str, lines[one])), room - 10) for one in numbers]
-    across = 1 if is_beside else max(room // (max(map(len, labels)) + 7), 1)
+    handle_length = 4 if len(keys) > 1 else 2  # in font sizes; a line style needs more room
+    across = 1 if is_beside else max(room // (max(map(len, labels)) + 3 + 2 * handle_length), 1)
     rows = ceil(len(labels) / across)
-    looks: list[dict[str, Any]] = [{**line_look(one, len(lines)), "ls": "none"} for one in numbers]
+    looks = [{"linestyle": "none"} | look for look in line_looks(lines)]
     figure.legend(
-        [Line2D([], [], **look) for look in looks],
+        [Line2D([], [], **looks[number]) for number in numbers],
         [f" {as_typed(one)}" for one in labels],  # Matplotlib hides what starts with "_"
         title=as_typed(folded(", ".join(map(column_title, keys)), room)),
         loc="outside center right" if is_beside else "outside upper center",
         ncols=ceil(len(labels) / rows), handletextpad=0, columnspacing=1,
+        handlelength=handle_length,
     )  # fmt: skip
     if not is_beside:
         figure.set_figheight(
@@ -291,17 +296,17 @@ def _add_title(figure: Figure, table: pd.DataFrame, keys: Sequence[str]) -> None
 
 def _when_failed(origin: Mapping[str, Any]) -> Iterator[str]:
     scenarios = scenarios_of(origin)
-    failed_at = {
-        one.get("failed_at", "0us")
-        for one in scenarios
-        if any(map(one.get, (*FAILED, "failure_probability")))
-    }
-    faults_at = set()
+    failed_us, faults_us = set[int](), set[int]()
     for keys in scenarios:
+        jitter_us = duration_us(keys.get("fault_jitter", "0us"), "title")
+        if any(map(keys.get, (*FAILED, "failure_probability"))):
+            at_us = duration_us(keys.get("failed_at", "0us"), "title")
+            failed_us |= {at_us, at_us + jitter_us if at_us else 0}
         if times := [fault["at"] for fault in keys["faults"] if fault.get("at")]:
-            faults_at.add(min(times, key=lambda one: duration_us(one, "title")))
-    for what, starts in (("nodes fail", failed_at), ("faults begin", faults_at)):
-        if times_us := sorted(duration_us(one, "title") for one in starts):
+            at_us = min(duration_us(time, "title") for time in times)
+            faults_us |= {at_us, at_us + jitter_us if at_us else 0}
+    for what, starts_us in (("nodes fail", failed_us), ("faults begin", faults_us)):
+        if times_us := sorted(starts_us):
             first, last = map(format_duration, (times_us[0], times_us[-1]))
             when = f"at {first}" if first == last else f"at {first} to {last}"
             yield f"{what} {when if times_us[-1] else 'at the start'}"
