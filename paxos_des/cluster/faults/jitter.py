@@ -7,9 +7,13 @@ shrinker, sees only fixed times.
 
 from paxos_des.cluster.faults.fault_injector import NEMESIS
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, stream_id
+from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, Random
 
 _KEY = ChoiceKey("jitter", (NEMESIS,), "{}", 1)
+_STRATA = 10
+"""Each block of this many seeds has one offset in each equal part of `fault_jitter`, in random
+order. Every offset is still uniform, but a small sweep cannot miss a part by chance.
+"""
 
 
 def choose_offset_us(scenario: Scenario, choices: ChoiceSource) -> int:
@@ -22,7 +26,9 @@ def choose_offset_us(scenario: Scenario, choices: ChoiceSource) -> int:
         return 0
     size, drawn_us = scenario.fault_jitter_us + 1, 0
     if choices.random is not None:
-        drawn_us = choices.random.bits(stream_id(_KEY.kind, _KEY.place), 0) * size >> 64
+        seed = choices.random.seed
+        stratum = Random(seed // _STRATA, "jitter strata").shuffled(range(_STRATA))[seed % _STRATA]
+        drawn_us = (stratum * size + Random(seed, "jitter").randrange(size)) // _STRATA
     return int(choices.resolve(_KEY, drawn_us, 0, among=range(size)))
 
 

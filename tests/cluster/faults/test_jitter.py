@@ -1,12 +1,14 @@
 """A run with `fault_jitter` is the run of a scenario whose fault times were shifted by hand."""
 
 import warnings
+from functools import partial
 
 import pytest
 
 from paxos_des import InputError, Node, Scenario, simulate
-from paxos_des.search import Failure, shrink
-from paxos_des.sim.choices import Random
+from paxos_des.cluster.faults.jitter import choose_offset_us
+from paxos_des.search import Failure, fuzz, shrink
+from paxos_des.sim.choices import ChoiceSource, Random
 from paxos_des.testing import LiveCluster
 
 JITTER_US = 40_000
@@ -45,6 +47,14 @@ def test_a_run_equals_the_one_with_shifted_times(case):
     assert (run.digest, run.words) == (fixed.digest, fixed.words)
     assert len(warned) == len(expected) + (not jittered.has_mid_run_faults)
     assert simulate(jittered, schedule=[one.to_dict() for one in run.schedule]).digest == run.digest
+
+
+@pytest.mark.parametrize("first", [-10, 0, 10, 10**20])
+def test_ten_seeds_cover_every_tenth_of_the_jitter(first):
+    scenario = Scenario(fault_jitter="999us")
+    offsets_us = [choose_offset_us(scenario, ChoiceSource(first + step)) for step in range(10)]
+
+    assert sorted(offset_us // 100 for offset_us in offsets_us) == list(range(10))
 
 
 def test_the_horizon_moves_only_on_request():
@@ -130,3 +140,10 @@ def test_a_bug_that_needs_a_phase_fails_at_exactly_those_offsets(tmp_path):
     assert "jitter" not in str(failure.schedule)
     assert failure.replay().digest == failing[0].digest
     assert shrink(failure).failure.replay().verdict == "violated"
+
+
+def test_fuzz_finds_a_bug_that_needs_a_phase():
+    search = partial(fuzz, seeds=range(10), strategy="random-delays", jobs=1)
+
+    assert search(crashing(TornTransfers), fault_jitter="0s").verdict == "ok"
+    assert search(crashing(TornTransfers)).bugs[0].failure.replay().verdict == "violated"
