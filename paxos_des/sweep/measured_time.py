@@ -1,10 +1,11 @@
 """Chooses the time that a sweep measures, and names it.
 
 Without a warm-up, measuring starts at `failed_at`. A horizon that the user has not set moves by as
-much, so that the measured time is as long as without failures.
+much, so that the measured time is as long as without failures. With `fault_jitter`, both also
+move by each run's offset.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -15,8 +16,8 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
 from paxos_des.sweep.decisions import DECIDED
 from paxos_des.sweep.plan import Point, Settings, Vary, points_of
-from paxos_des.sweep.provenance import has_values, is_measured, provenance_of
-from paxos_des.sweep.service import Window
+from paxos_des.sweep.provenance import has_values, is_measured, provenance_of, scenarios_of
+from paxos_des.sweep.service import SlidingWindow, Window
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -28,15 +29,28 @@ def planned_points(
     """Return what `points_of` does, with the horizons that the points need; and the settings."""
     settings: Settings = parse.convert(given, Settings, "sweep")
     points, left_out = points_of(vary, scenario, settings.replications)
-    if not any(one.scenario.failed_at_us and one.scenario.may_fail_nodes for one in points):
-        return points, left_out, replace(settings, warm_up_us=settings.warm_up_us or 0)
-    points = [Point(one.cells, _with_horizon(one.scenario, settings)) for one in points]
+    fails_nodes = any(one.scenario.failed_at_us and one.scenario.may_fail_nodes for one in points)
+    if fails_nodes:
+        points = [Point(one.cells, _with_horizon(one.scenario, settings)) for one in points]
+    if any(one.scenario.fault_jitter_us and one.scenario.has_mid_run_faults for one in points):
+        points = [Point(one.cells, _with_horizon_jitter(one.scenario)) for one in points]
+    elif not fails_nodes:
+        settings = replace(settings, warm_up_us=settings.warm_up_us or 0)
     return points, left_out, settings
 
 
 def window_of(scenario: Scenario, settings: Settings) -> Window:
-    warm_up_us = scenario.failed_at_us if settings.warm_up_us is None else settings.warm_up_us
-    return Window(warm_up_us, settings.deadline_us)
+    if settings.warm_up_us is not None:
+        return Window(settings.warm_up_us, settings.deadline_us)
+    if scenario.failed_at_us or scenario.horizon_jitter == "on":
+        return SlidingWindow(scenario.failed_at_us, settings.deadline_us)
+    return Window(0, settings.deadline_us)
+
+
+def _with_horizon_jitter(scenario: Scenario) -> Scenario:
+    if scenario.fault_jitter_us and scenario.given_keys.isdisjoint(("horizon", "horizon_jitter")):
+        return scenario.replace(horizon_jitter="on").with_given_keys(scenario.given_keys)
+    return scenario
 
 
 def _with_horizon(scenario: Scenario, settings: Settings) -> Scenario:
@@ -46,16 +60,34 @@ def _with_horizon(scenario: Scenario, settings: Settings) -> Scenario:
     if "horizon" not in scenario.given_keys:
         longer = scenario.replace(horizon_us=scenario.horizon_us + warm_up_us)
         return longer.with_given_keys(scenario.given_keys)
-    if settings.warm_up_us is None and scenario.horizon_us <= warm_up_us:
+    keys, least_us = "failed_at", warm_up_us
+    if scenario.failed_at_us and scenario.fault_jitter_us and scenario.horizon_jitter == "off":
+        warm_up_us += scenario.fault_jitter_us
+        keys, least_us = "failed_at plus fault_jitter", warm_up_us + deadline_us
+    if settings.warm_up_us is None and scenario.horizon_us <= least_us:
         horizon, start, deadline = map(
             format_duration, (scenario.horizon_us, warm_up_us, deadline_us)
         )
         message = (
             f"nothing to measure: expected a horizon more than {deadline} (deadline) after "
-            f"{start} (failed_at), got {horizon}"
+            f"{start} ({keys}), got {horizon}"
         )
         raise ScenarioError(message)
     return scenario
+
+
+def note_on_fixed_timing(points: Sequence[Point]) -> str | None:
+    """Return a note if no run of a sweep samples the time of its mid-run faults."""
+    scenarios = [point.scenario for point in points if _has_timed_fault(point.scenario)]
+    if not scenarios or any(scenario.fault_jitter_us for scenario in scenarios):
+        return None
+    return "Fault timing is the same in every run; fault_jitter varies it against periodic timers."
+
+
+def _has_timed_fault(scenario: Scenario) -> bool:
+    """Return whether a mid-run fault has a fixed time, unlike one that waits for a step."""
+    is_scripted = any(fault.at_us and not fault.trigger for fault in scenario.faults)
+    return is_scripted or (scenario.failed_at_us > 0 and scenario.may_fail_nodes)
 
 
 def measured_time(table: "pd.DataFrame") -> str:
@@ -77,9 +109,13 @@ def _time_in_words(table: "pd.DataFrame") -> str:
         return f"from {_times(starts)} on; the end depends on the run, and is {_times(ends)}"
     if len(set(starts)) == 1:
         return f"from {_times(starts)} to {_times(ends)}"
+    start, scenarios = "failed_at", scenarios_of(origin)
+    if any(keys.get("fault_jitter", "0us") != "0us" for keys in scenarios):
+        has_failed_at = any(keys.get("failed_at", "0us") != "0us" for keys in scenarios)
+        start = f"{start if has_failed_at else '0 s'} plus each run's jitter"
     if len(set(ends - starts)) == 1:
-        return f"for {_times(ends - starts)} from failed_at"
-    return f"from failed_at to {_times(ends)}"
+        return f"for {_times(ends - starts)} from {start}"
+    return f"from {start} to {_times(ends)}"
 
 
 def _times(times_us: "pd.Series") -> str:

@@ -74,6 +74,17 @@ class Window(NamedTuple):
     warm_up_us: int = 0
     deadline_us: int = 1_000_000
 
+    def shifted(self, _offset_us: int) -> "Window":
+        """Return the window of a run whose `fault_jitter` has this offset."""
+        return self
+
+
+class SlidingWindow(Window):
+    """A window whose start moves with the faults."""
+
+    def shifted(self, offset_us: int) -> Window:
+        return Window(self.warm_up_us + offset_us, self.deadline_us)
+
 
 class MeasuredRequest(NamedTuple):
     """A request and its times. Without an answer, `latency_us` is a lower bound."""

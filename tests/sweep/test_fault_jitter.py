@@ -1,0 +1,150 @@
+"""Sweeps with `fault_jitter` sample the timers' phases, and agree with results derived on paper."""
+
+from functools import cache
+
+import pandas as pd
+import pytest
+
+from paxos_des import InputError, Node
+from paxos_des.cli.main import main
+from paxos_des.sweep import compare, load_table, rerun, summarize, sweep
+
+SECOND = 1_000_000
+OUTAGE = {"acceptors": 3, "failed_acceptors": 2, "failed_for": "2s", "fault_jitter": "1s"}
+LIGHT = {"acceptors": 3, "interarrival_max": "400ms", "replications": 3, "diagnose": False}
+ONE_FAILS = {"failed_acceptors": 1, "failed_at": "1s"}
+SCRIPTED = {"faults": [{"at": "1s", "fail": "acceptor-0"}]}
+
+
+@cache
+def outages():
+    return sweep({"failed_at": ["1s", "1010ms"]}, **OUTAGE, replications=20, diagnose=False)
+
+
+def assert_means(table, column, expected, tolerance):
+    for point in summarize(table, column).itertuples():
+        assert point.low < expected < point.high
+        assert point.estimate == pytest.approx(expected, abs=tolerance)
+
+
+def test_the_availability_in_an_outage_is_the_mean_over_all_phases():
+    """The leader retransmits at multiples of 0.5 s, so w = 0 to 0.5 s after the acceptors return.
+    Of the 2 s of requests, the last 1 s - w meet their deadline, which is 37.5 % on average.
+    """
+    table = outages()
+    wait_s = -table["measured_from_us"] / SECOND % 0.5
+
+    assert list(table["availability"]) == pytest.approx(list((1 - wait_s) / 2), abs=0.05)
+    assert_means(table, "availability", 0.375, 0.025)
+    assert list(table["quorum_up"]) == pytest.approx([1 / 3] * len(table))
+
+
+def test_compare_pairs_runs_with_the_same_offset():
+    difference = compare(outages(), "measured_from_us", by="failed_at", base="1s")
+
+    assert difference.loc[0, ["low", "high"]].tolist() == pytest.approx([10_000, 10_000])
+
+
+def test_a_failover_takes_the_timeout_less_half_a_heartbeat_interval():
+    """The timeout of 500 ms runs from the last heartbeat, which is 0 to 200 ms before the fault.
+    The stall starts with the next request, and ends with the first retry after the election.
+    """
+    table = sweep(
+        {"faults.0.at": ["200ms", "210ms"]}, faults=[{"at": "200ms", "fail": "primary"}],
+        fault_jitter="200ms", heartbeat_interval="200ms", heartbeat_timeout="500ms", acceptors=3,
+        request_timeout="20ms", horizon="1200ms", deadline="600ms", replications=20, diagnose=False,
+    )  # fmt: skip
+
+    assert_means(table, "no_answer_us", 400_000, 20_000)
+
+
+class Batcher(Node):
+    """Responds to all waiting requests at multiples of 400 ms."""
+
+    def on_start(self):
+        self.waiting = []
+        self.env.process(self.respond())
+
+    def on_request(self, request):
+        self.waiting.append(request)
+
+    def respond(self):
+        while True:
+            yield self.env.timeout(0.4)
+            while self.waiting:
+                self.reply(self.waiting.pop())
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning")
+def test_the_mean_outage_of_a_simpy_protocol():
+    """A cut of 500 ms hides one batch, or two in a quarter of all phases. The time between two
+    visible batches is then 800 or 1200 ms, or 900 ms on average.
+    """
+    cut = {"at": "500ms", "cut": ["node-0", "client-0"], "ways": "one", "duration": "500ms"}
+    table = sweep(
+        {}, protocol=Batcher, nodes=1, faults=[cut], fault_jitter="400ms", request_timeout="9s",
+        replications=40, diagnose=False,
+    )  # fmt: skip
+
+    assert set(table["no_answer_us"].astype(int).round(-5)) == {800_000, 1_200_000}
+    assert_means(table, "no_answer_us", 900_000, 50_000)
+
+
+@pytest.mark.parametrize(
+    ("keys", "does_start_move", "does_end_move"),
+    [
+        (ONE_FAILS, True, True),
+        (ONE_FAILS | {"horizon": "4s"}, True, False),
+        (ONE_FAILS | {"horizon": "4s", "horizon_jitter": "on"}, True, True),
+        (ONE_FAILS | {"warm_up": "500ms"}, False, True),
+        (SCRIPTED, True, True),
+        (SCRIPTED | {"horizon": "4s"}, False, False),
+    ],
+)
+def test_only_default_times_move_and_rerun_agrees(keys, does_start_move, does_end_move, tmp_path):
+    sweep({"fault_jitter": ["0s", "1s"]}, **LIGHT, **keys, out=tmp_path)
+    table = load_table(tmp_path / "table.parquet")
+
+    for index in (3, 4, 5):
+        offset_us = rerun(table, index).fault_offset_us  # it warns if the run differs
+        times = table[["measured_from_us", "measured_until_us"]]
+        moved_us = list(times.loc[index] - times.loc[0])
+        assert offset_us > 0
+        assert moved_us == [offset_us * does_start_move, offset_us * does_end_move]
+
+
+def test_a_sweep_resumes_only_with_the_same_jitter_and_horizon(tmp_path):
+    def run(**keys):
+        progress = []
+        keys |= {"out": tmp_path, "on_progress": lambda *counts: progress.append(counts)}
+        return sweep({}, **LIGHT, **ONE_FAILS, **keys), bool(progress)
+
+    first, _ = run(fault_jitter="1s")
+    again, has_simulated = run(fault_jitter="1s")
+
+    pd.testing.assert_frame_equal(first, again)
+    assert not has_simulated
+    assert run(fault_jitter="1s", horizon="4s")[1]
+    assert run(fault_jitter="500ms", horizon="4s")[1]
+
+
+def test_a_horizon_that_leaves_some_offsets_unmeasured_is_rejected():
+    with pytest.raises(InputError, match=r"after 2 s \(failed_at plus fault_jitter\), got 3 s"):
+        sweep({}, **LIGHT, **ONE_FAILS, fault_jitter="1s", horizon="3s")
+
+
+@pytest.mark.parametrize(
+    ("settings", "notes"),
+    [
+        ("failed_acceptors=1", 0),
+        ("failed_acceptors=1 failed_at=1s", 1),
+        ("failed_acceptors=1 failed_at=1s fault_jitter=1s", 0),
+        ('faults=[{at="1s",fail="acceptor-0"}]', 1),
+        ('faults=[{at="0s",fail="acceptor-0"}]', 0),
+        ('faults=[{at="1s",on={sends="Accepted"},fail="it"}]', 0),
+    ],
+)
+def test_the_command_notes_a_fixed_mid_run_fault(settings, notes, capsys):
+    main(["sweep", "--quick", "--jobs=1", *(f"--set={one}" for one in settings.split())])
+
+    assert capsys.readouterr().out.count("the same in every run") == notes
