@@ -14,13 +14,13 @@ EXCEPTIONS = {
     # These measure inner parts of the package.
     "experiments/bench/reading.py",
     "experiments/bench/stock.py",
-    "experiments/own_protocols/search_rate.py",
+    "experiments/detection/kinds.py",
+    "experiments/detection/proofs.py",
+    "experiments/detection/run.py",
+    "experiments/detection/search.py",
+    "experiments/detection/versions.py",
     "experiments/shrinking/run.py",
-    "experiments/strategies/report.py",
     "experiments/strategies/run.py",
-    "experiments/strategies/schedules.py",
-    "experiments/strategies/search.py",
-    "experiments/time_to_failure/parts.py",
 }
 """The generators in `docs/*.py` describe inner parts, and are not read here."""
 PATTERNS = ("README.md", "docs/**/*.md", "experiments/**/*.md", "experiments/**/*.py")

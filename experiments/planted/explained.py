@@ -5,14 +5,12 @@ import re
 import warnings
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
+from experiments.detection.search import OVERRUN, Job, interrupted_after, search
 from experiments.planted.mistakes import PROTOCOLS, Mistake
-from experiments.planted.trial import OVERRUN, Limits, interrupted_after, search
 from paxos_des import simulate
-from paxos_des.search import Failure, shrink
+from paxos_des.search import Failure
 
 CALLS_MAX = 400
 """Each call of the faulty method needs a run of its own. With more, a mistake is left out."""
@@ -79,15 +77,14 @@ def guilty_steps(mistake: Mistake, failure: Failure) -> set[Moment]:
     return {moments[number] for number in guilty}
 
 
-def explain_mistake(mistake: Mistake, seed: int, limits: Limits) -> Explained | None:
+def explain_mistake(mistake: Mistake, job: Job) -> Explained | None:
     """Return None if the search finds no failure, or if no step is guilty."""
-    with TemporaryDirectory() as folder, warnings.catch_warnings(action="ignore"):
-        _, failure = search(mistake.write(Path(folder)), seed, limits)
+    with warnings.catch_warnings(action="ignore"):
+        _, failure = search(job)
         if failure is None or failure.violation.runaway:
             return None
         guilty: set[Moment] = set()
-        with interrupted_after(2 * OVERRUN * limits.shrink_s):
-            failure = shrink(failure, seconds_max=limits.shrink_s).failure
+        with interrupted_after(2 * OVERRUN * job.shrink_s):
             guilty = guilty_steps(mistake, failure)
         if not guilty:
             return None

@@ -3,89 +3,100 @@
 python -m experiments.planted.run --seed 1 --list not-found
 python -m experiments.planted.run raft.on_message.12 --seconds 60
 
-To evaluate a change to the search:
-
-1. List the mistakes that are not found, and read them. Decide which of them can do harm.
-2. Try such a mistake by its name, with more time. `--write DIR` saves it as a file for `paxos-des`.
-3. Change the search.
-4. Compare the old and the new search with a `--seed` that you have not used before. Keep the change
-   only if it wins there.
-
-The seed selects both the sample and its search seeds. Samples can overlap, so exclude any mistakes
-you tuned on from the comparison.
+The seed selects both the sample and its search seeds.
 """
 
 import argparse
 import platform
 import sys
+import warnings
 from collections.abc import Iterator
 from difflib import get_close_matches
+from enum import Enum
 from functools import partial
 from pathlib import Path
 from statistics import median
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import in_a_child
+from experiments.detection.bugs import Bug
+from experiments.detection.report import Row, table
+from experiments.detection.search import SEEDS_APART, Job, Result, interrupted_after, search
 from experiments.planted.explained import explain_mistake
 from experiments.planted.mistakes import PROTOCOLS, Mistake, mistakes_of, sample_of
-from experiments.planted.trial import Limits, Outcome, Result, try_mistake
+from paxos_des import Scenario, simulate
 
 SIZE, SEARCH_S, SHRINK_S = 16, 5, 5
+KEYS = {"handler_cpu_limit": "500ms"}
+"""This ends an endless loop sooner, and changes no schedule."""
 
-Results = dict[Mistake, Result]
+
+class Outcome(Enum):
+    """What a mistake does. The first that applies counts."""
+
+    WITHOUT_FAULTS = "shows without faults"
+    UNSAFE = "breaks safety"
+    STUCK = "stops the cluster"
+    TOO_SLOW = "runs too long"
+    NOT_FOUND = "not found"
 
 
-def line_of(mistake: Mistake, result: Result) -> str:
+Results = dict[Mistake, tuple[Outcome, Result]]
+
+
+def try_mistake(job: Job) -> tuple[Outcome, Result]:
+    """Run a mistake without faults. If it passes, search it, and shrink the first failure."""
+    calm = Scenario.named("own").replace(**job.keys, nemesis="none", drop=0, duplicate=0)
+    # Many mistakes leave a setting without effect, which is a warning.
+    with warnings.catch_warnings(action="ignore"):
+        with interrupted_after(job.seconds) as interrupts:
+            run = simulate(calm, seed=job.first_seed // SEEDS_APART)
+            if run.first_violation is not None:
+                return Outcome.WITHOUT_FAULTS, Result(check=run.first_violation.check)
+        if interrupts or run.stats.unanswered:
+            return Outcome.WITHOUT_FAULTS, Result()
+        result, failure = search(job)
+    if failure is None:
+        return Outcome.TOO_SLOW if result.has_overrun else Outcome.NOT_FOUND, result
+    return Outcome.UNSAFE if result.failures else Outcome.STUCK, result
+
+
+def line_of(mistake: Mistake, outcome: Outcome, result: Result) -> str:
     """Describe a mistake and its result as an item of a list."""
-    parts = [result.outcome.value + (f" ({result.check})" if result.check else "")]
-    if result.seeds:
-        parts.append(f"{result.search_s:.1f} s, {result.seeds:,} seeds")
-    if result.overrides is not None:
+    parts = [outcome.value + (f" ({result.check})" if result.check else "")]
+    if result.first_seeds:
+        parts.append(f"{result.first_s:.1f} s, {result.first_seeds:,} seeds")
         parts.append(f"{result.overrides:,} overrides after {result.shrink_s:.1f} s")
+    elif result.samples:
+        parts.append(f"{result.cpu_s:.1f} s, {len(result.samples):,} seeds")
     return f"- {mistake}: {'; '.join(parts)}"
 
 
-def by_protocol(results: Results) -> dict[str, list[Result]]:
-    """Return the results for each row of a table. The last row has all of them."""
-    rows: dict[str, list[Result]] = {}
-    for mistake, result in results.items():
-        rows.setdefault(mistake.protocol, []).append(result)
-    return rows | {"total": list(results.values())}
-
-
-def table_of_outcomes(results: Results) -> Iterator[str]:
-    """Yield the count of each outcome, and the cost and size of what the search has found."""
-    work = ("CPU seconds", "seeds", "overrides")
-    columns = ("mistakes", *(outcome.value for outcome in Outcome), *work)
-    yield _row("protocol", *columns)
-    yield "|---|" + "--:|" * len(columns)
-    for protocol, row in by_protocol(results).items():
-        outcomes = [result.outcome for result in row]
-        found = [result for result in row if result.outcome in (Outcome.UNSAFE, Outcome.STUCK)]
-        sizes = [result.overrides for result in found if result.overrides is not None]
-        yield _row(
-            protocol,
-            len(row),
-            *map(outcomes.count, Outcome),
-            _median_and_largest([result.search_s for result in found], digits=1),
-            _median_and_largest([result.seeds for result in found]),
-            _median_and_largest([*sizes]),
-        )
+def table_of_outcomes(results: Results) -> str:
+    """Return the count of each outcome, and the cost and size of what the search has found."""
+    rows: list[Row] = []
+    for protocol in (*dict.fromkeys(mistake.protocol for mistake in results), "total"):
+        tried = [results[one] for one in results if protocol in (one.protocol, "total")]
+        found = [result for _, result in tried if result.first_seeds]
+        row: Row = {"protocol": protocol, "mistakes": len(tried)}
+        for outcome in Outcome:
+            row[outcome.value] = sum(one is outcome for one, _ in tried)
+        row["CPU seconds"] = _median_and_largest([result.first_s for result in found], digits=1)
+        row["seeds"] = _median_and_largest([result.first_seeds for result in found])
+        row["overrides"] = _median_and_largest([result.overrides for result in found])
+        rows.append(row)
+    return table(rows)
 
 
 def _median_and_largest(values: list[float], digits: int = 0) -> str:
     return f"{median(values):,.{digits}f} ({max(values):,.{digits}f})" if values else "-"
 
 
-def _row(*cells: object) -> str:
-    return f"| {' | '.join(map(str, cells))} |"
-
-
-def lines_on_summaries(mistakes: list[Mistake], seed: int, limits: Limits) -> Iterator[str]:
+def lines_on_summaries(jobs: dict[Mistake, Job]) -> Iterator[str]:
     """Yield each mistake whose summary lacks something, and then the totals."""
     summaries = guilty = with_method = 0
-    for mistake in mistakes:
-        if found := in_a_child(partial(explain_mistake, mistake, seed, limits)):
+    for mistake, job in jobs.items():
+        if found := in_a_child(partial(explain_mistake, mistake, job)):
             summaries += 1
             guilty += found.has_guilty_step
             with_method += found.has_method
@@ -139,22 +150,25 @@ def main(arguments: list[str] | None = None) -> int:
         except OSError as error:
             parser.error(f"cannot write to {asked.write}: {error.strerror}")
         return 0
-    limits = Limits(asked.seconds, asked.shrink_seconds)
-    show(f"Seed {asked.seed}; up to {limits.search_s} s to search, {limits.shrink_s} s to shrink.")
+    jobs, first_seed, shrink_s = {}, asked.seed * SEEDS_APART, asked.shrink_seconds
+    for mistake in mistakes:
+        keys = KEYS | Bug(mistake.name).buggy_keys()
+        jobs[mistake] = Job(keys, asked.seconds, first_seed, shrink_s=shrink_s)
+    show(f"Seed {asked.seed}; up to {asked.seconds} s to search, {shrink_s} s to shrink.")
     show(f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}.\n")
     if asked.explained:
-        for line in lines_on_summaries(mistakes, asked.seed, limits):
+        for line in lines_on_summaries(jobs):
             show(line)
         return 0
     results: Results = {}
     for mistake in mistakes:
         # In a process of its own, no search gains from what an earlier one has prepared.
-        result = results[mistake] = in_a_child(partial(try_mistake, mistake, asked.seed, limits))
-        is_missed = asked.list == "not-found" and result.outcome is Outcome.NOT_FOUND
+        outcome, result = results[mistake] = in_a_child(partial(try_mistake, jobs[mistake]))
+        is_missed = asked.list == "not-found" and outcome is Outcome.NOT_FOUND
         if is_missed or asked.list == "all" or mistake.name in asked.names:
-            show(line_of(mistake, result))
+            show(line_of(mistake, outcome, result))
     if not asked.names or any(name in PROTOCOLS for name in asked.names):
-        show("", *table_of_outcomes(results), sep="\n")
+        show("", table_of_outcomes(results), sep="\n")
         show("\nA cell with two numbers has the median and the largest.")
     return 0
 

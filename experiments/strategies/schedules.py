@@ -17,11 +17,10 @@ from math import inf
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import process_pool
-from experiments.strategies.search import SEEDS_APART, SHRINK_RUNS, first_failure, size_of
+from experiments.detection.search import SEEDS_APART, Job, search
 from paxos_des import InputError, simulate
 from paxos_des.paxos import MUTANTS, mutant_named, schedule_path
 from paxos_des.search import Failure, shrink
-from paxos_des.search.fuzzing.strategies import DEFAULT
 
 SEARCHES = range(20, 25)
 """Their seeds differ from those that the benchmark uses."""
@@ -29,6 +28,7 @@ SEARCH_S = 60.0
 """CPU time after which a search is given up."""
 ENOUGH_S = 20.0
 """CPU time after which no other search begins."""
+SHRINK_RUNS = 2_000
 ADVERSARIAL, PUMP_SEEDS = "paxos-2009-adversarial", 400
 
 KNOWN_MINIMUM = {
@@ -104,16 +104,16 @@ def _with_fewest_overrides(failure: Failure) -> Failure:
 
 def _failures(name: str) -> Iterator[Failure]:
     for number in SEARCHES:
-        first_seed = number * SEEDS_APART
-        attempt, tried, _ = first_failure(
-            name, DEFAULT, first_seed, schedules_max=inf, seconds_max=SEARCH_S
-        )
-        if attempt is None:
+        job = Job({}, SEARCH_S, number * SEEDS_APART, scenario=name, checks=(MUTANTS[name].check,))
+        _, failure = search(job)
+        if failure is None:
             return
-        found = {"seed": first_seed + tried - 1, "strategy": DEFAULT}
-        failure = Failure.of(attempt.scenario, attempt.schedule(), MUTANTS[name].check, found)
-        assert failure is not None, f"{name}, {found}: the failure cannot be replayed"
         yield failure
+
+
+def size_of(failure: Failure) -> int:
+    """Return the number of overrides and faults."""
+    return len(failure.schedule) + len(failure.scenario.faults)
 
 
 def measure(failure: Failure) -> tuple[float, int]:

@@ -12,7 +12,7 @@ from shell import ROOT
 from sizes import sized
 
 from experiments import one_screen_paxos, primary_backup
-from experiments.time_to_failure.run import BUGS, FILES, scenario_of
+from experiments.detection.bugs import BUGS
 from experiments.two_phase_commit import protocol as two_phase
 from paxos_des import Node, Scenario
 from paxos_des.paxos.leader import Leader
@@ -76,8 +76,13 @@ STALLS = [
     for kind in vars(stalls).values()
     if getattr(kind, "__module__", "") == "stalls" and Node in kind.__mro__[2:]
 ]
+_SUBCLASSES = {
+    name.partition(".")[2]: bug
+    for name, bug in BUGS.items()
+    if name.rpartition(".")[0] in ("raft", "caspaxos", "chain")
+}
 MISTAKES = [
-    *(name for group in FILES for name in BUGS[group]),
+    *_SUBCLASSES,
     "Revised", "BuggyPaxos", "FastRegister", "HastyCoordinator", "ImpatientParticipant",
 ]  # fmt: skip
 
@@ -88,10 +93,8 @@ def mistake(name):
     for module in (one_screen_paxos, primary_backup):
         if kind := getattr(module, name, None):
             return Bug(own.replace(protocol=kind), kind.__base__)
-    for group, twin in zip(FILES, ("Raft", "CasPaxos", "Chain"), strict=True):
-        if name in BUGS[group]:
-            scenario = scenario_of(group, name)
-            return Bug(scenario, scenario.protocol.replace(f":{name}", f":{twin}"))
+    if bug := _SUBCLASSES.get(name):
+        return Bug(own.replace(**bug.keys, **bug.buggy_keys()), bug.twin_keys()["protocol"])
     if name == "Revised":
         folder = ROOT / "experiments" / "raft"
         return Bug(own.replace(protocol=f"{folder}/exercise.py:Revised"), f"{folder}/raft.py:Raft")

@@ -3,11 +3,12 @@
 import pytest
 from sizes import sized
 
-from experiments.time_to_failure.run import BUGS, IN_SYNC, scenario_of
+from experiments.detection.bugs import BUGS
 from paxos_des import Scenario, simulate
 from paxos_des.search.fuzzing.fuzz import fuzz
 
-CORRECT = scenario_of(IN_SYNC, "Broker")
+ANY_BUG = BUGS["in_sync.UnfencedFetch"]
+CORRECT = Scenario.named("own").replace(**ANY_BUG.keys, **ANY_BUG.twin_keys())
 
 
 def ask(at_ms, client, broker, operation="append"):
@@ -63,11 +64,11 @@ SCRIPTS = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("bug", BUGS[IN_SYNC])
+@pytest.mark.parametrize("bug", SCRIPTS)
 def test_a_script_shows_the_bug_and_the_correct_broker_passes_it(bug):
     check, faults = SCRIPTS[bug]
     script = Scenario(
-        protocol=scenario_of(IN_SYNC, bug).protocol, nodes=CORRECT.nodes, clients=3, requests=0,
+        **BUGS[f"in_sync.{bug}"].buggy_keys(), nodes=CORRECT.nodes, clients=3, requests=0,
         request_timeout="500ms", delay="10ms", horizon="1500ms", stop_when="horizon", faults=faults,
     )  # fmt: skip
 

@@ -1,14 +1,17 @@
 """The benchmark of planted mistakes: its edits, its samples, and what it reports."""
 
 import ast
+import re
 from pathlib import Path
 
 import pytest
 
+from experiments.detection.bugs import Bug
+from experiments.detection.search import SEEDS_APART, Job, Result
 from experiments.planted import built_in, run
 from experiments.planted.explained import explain_mistake
 from experiments.planted.mistakes import PROTOCOLS, edits_of, mistakes_of, replaced, sample_of
-from experiments.planted.trial import Limits, Outcome, Result, try_mistake
+from experiments.planted.run import Outcome, try_mistake
 from paxos_des.search import fuzz
 
 pytestmark = pytest.mark.quality
@@ -65,12 +68,12 @@ def test_a_sample_depends_on_its_seed_and_is_the_start_of_a_larger_one():
 def test_the_table_has_a_row_for_each_protocol_and_the_total():
     first, second, third = sample_of("raft", 1, 2) + sample_of("processes", 1, 1)
     results = {
-        first: Result(Outcome.UNSAFE, 1.0, 10, "agreement", 3),
-        second: Result(Outcome.NOT_FOUND, 5.0, 200),
-        third: Result(Outcome.STUCK, 2.0, 30, "liveness", 41),
+        first: (Outcome.UNSAFE, Result(first_s=1.0, first_seeds=10, overrides=3)),
+        second: (Outcome.NOT_FOUND, Result(cpu_s=5.0)),
+        third: (Outcome.STUCK, Result(first_s=2.0, first_seeds=30, overrides=41)),
     }
 
-    assert list(run.table_of_outcomes(results))[2:] == [
+    assert run.table_of_outcomes(results).splitlines()[2:] == [
         "| raft | 2 | 0 | 1 | 0 | 0 | 1 | 1.0 (1.0) | 10 (10) | 3 (3) |",
         "| processes | 1 | 0 | 0 | 1 | 0 | 0 | 2.0 (2.0) | 30 (30) | 41 (41) |",
         "| total | 3 | 0 | 1 | 1 | 0 | 1 | 1.5 (2.0) | 20 (30) | 22 (41) |",
@@ -93,6 +96,11 @@ def test_a_mistake_can_be_saved_for_the_command_line(tmp_path, capsys):
     assert (Path(file).read_text(encoding="utf-8"), class_name) == (mistake.source, "Raft")
 
 
+def job_of(mistake, shrink_s):
+    keys = run.KEYS | Bug(mistake.name).buggy_keys()
+    return Job(keys, 600, SEEDS_APART, seeds=30, shrink_s=shrink_s)
+
+
 def left_out(protocol, statement):
     return next(one for one in mistakes_of(protocol) if (one.old, one.new) == (statement, "pass"))
 
@@ -107,10 +115,10 @@ def left_out(protocol, statement):
     ],
 )
 def test_a_mistake_gets_its_outcome(protocol, statement, outcome):
-    result = try_mistake(left_out(protocol, statement), 1, Limits(600, shrink_s=1, seeds=30))
+    found, result = try_mistake(job_of(left_out(protocol, statement), shrink_s=1))
 
-    assert result.outcome is outcome
-    assert (result.overrides is not None) == (outcome in (Outcome.UNSAFE, Outcome.STUCK))
+    assert found is outcome
+    assert (result.proof is not None) == (outcome in (Outcome.UNSAFE, Outcome.STUCK))
 
 
 @pytest.mark.parametrize("scenario", ["own", "lasting"])
@@ -121,14 +129,14 @@ def test_the_protocol_of_processes_is_correct(scenario):
 
 
 def test_built_in_bugs_are_counted_as_found_or_not(capsys):
-    assert built_in.main(["volatile-vote", "refuses-higher-accept", "--seconds", "2"]) == 0
+    assert built_in.main(["volatile-vote", "refuses-higher-accept", "--seeds", "60"]) == 0
 
     printed = capsys.readouterr().out
-    assert "- refuses-higher-accept: not found" in printed
-    assert "Found 1 of 2" in printed
+    assert re.search(r"refuses-higher-accept .* not found", printed)
+    assert "| 1 of 1 |" in printed
 
 
 def test_the_summary_of_a_planted_mistake_runs_its_method():
     mistake = left_out("raft", "self.current_term, self.voted_for = (term, candidate)")
 
-    assert explain_mistake(mistake, 1, Limits(600, shrink_s=2, seeds=30)).has_method
+    assert explain_mistake(mistake, job_of(mistake, shrink_s=2)).has_method

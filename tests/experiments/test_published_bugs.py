@@ -6,7 +6,7 @@ import pytest
 from pages import ROOT, type_all
 from sizes import sized
 
-from experiments.time_to_failure.run import PAPERS, scenario_of
+from experiments.detection.bugs import bugs_named
 from paxos_des import Scenario, simulate
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
@@ -56,9 +56,9 @@ def test_viewstamped_replication_passes_a_search(preset):
     assert (report.verdict, report.unknown) == ("ok", 0)
 
 
-@pytest.mark.parametrize("bug", PAPERS)
+@pytest.mark.parametrize("bug", FIXES)
 def test_the_correct_protocol_passes_the_search_for_its_bug(bug):
-    correct = scenario_of("papers", bug).replace(**FIXES[bug])
+    correct = Scenario.named("own").replace(**bugs_named(bug)[0].keys, **FIXES[bug])
 
     assert fuzz(correct, range(sized(ci=6, full=5000))).verdict == "ok"
 
