@@ -75,8 +75,9 @@ def test_a_percentile_is_marked_exactly_if_a_warm_up_would_lower_it(seed):
     cold = summarize(swept(**keys)[0]).iloc[0]
     warm = summarize(swept(**keys, warm_up="3s", horizon="5s")[0]).iloc[0]
 
-    lowered = [name for name in ("latency_p50_us", "latency_p99_us") if cold[name] > 2 * warm[name]]
-    assert (cold["from_start_up"].split(), warm["from_start_up"]) == (lowered, "")
+    for name in ("p50", "p99"):
+        is_lowered = cold[f"latency_{name}_us"] > 2 * warm[f"latency_{name}_us"]
+        assert (cold[f"{name}_from_start_up"], warm[f"{name}_from_start_up"]) == (is_lowered, 0)
 
 
 def test_the_backlog_of_an_election_belongs_to_the_start_up():
@@ -103,7 +104,7 @@ def test_an_outage_is_not_blamed_on_the_start_up(fault):
     table, _ = swept(protocol=Server, nodes=1, params={"election": 0.2}, faults=faults)
 
     point = summarize(table).iloc[0]
-    assert (point["latency_p99_us"] > 500_000, point["from_start_up"]) == (True, "")
+    assert (point["latency_p99_us"] > 500_000, point["p99_from_start_up"]) == (True, 0)
 
 
 def test_one_early_loss_among_many_is_not_the_start_up():
@@ -166,15 +167,15 @@ def test_a_figure_has_the_same_notes(vary, metric, note):
     assert note in axes.get_title("right")
 
 
-def test_only_an_unknown_run_with_a_quorum_is_explained():
+def test_a_run_without_a_quorum_is_explained_only_if_it_decides_the_exit_code():
     command = ("sweep", "--replications=1", "--jobs=1", "--set=horizon=1100ms")
 
     by_design = in_process(*command, "--vary=failed_acceptors=3,0")[1]
     mixed = in_process(*command, "--vary=failed_acceptors=3,0", "--vary=drop=0,1")[1]
     code, all_down, _ = in_process(*command, "--vary=failed_acceptors=3")
 
-    assert "unknown run" not in by_design + all_down
+    assert "unknown run" not in by_design
     assert "unknown run is seed 0 with failed_acceptors=0, drop=1" in mixed
     assert "something-chosen: no request is answered" in mixed
-    assert (code, "No run has a quorum" in all_down) == (3, True)
-    assert json.loads(in_process(*command, "--vary=failed_acceptors=3", "--json")[1])["reason"]
+    assert (code, "no request is answered" in all_down) == (3, True)
+    assert json.loads(in_process(*command, "--vary=failed_acceptors=3,0", "--json")[1])["reason"]
