@@ -330,6 +330,17 @@ def test_only_a_strict_search_for_one_failure_stops_when_stuck(options):
     assert report["schedules"] == (report["first_stuck"]["seed"] + 1 if len(options) == 2 else 12)
 
 
+def test_a_rare_stall_is_not_blamed_on_a_missing_node(monkeypatch):
+    report = fuzz(protocol=NeedsAll, nodes=3, seeds=12)
+    rare = replace(report, stuck=1, checked_for_liveness=24)
+    monkeypatch.setattr("paxos_des.cli.fuzz.fuzz_scenario", lambda *_, **__: rare)
+
+    printed = in_process("fuzz", "--protocol", report.scenario.protocol, *ALONE)[1]
+
+    assert "paxos-des shrink" in printed
+    assert "nodes_needed" not in printed
+
+
 def test_a_check_of_progress_that_is_named_does_not_pass_when_stuck():
     assert fuzz(protocol=NeedsAll, seeds=12, checks=["liveness"]).verdict == "unknown"
 
@@ -415,6 +426,8 @@ def search_in_a_process(*words):
 
 def results(document):
     failures = [(one["check"], one["first_seed"], one["count"]) for one in document["failures"]]
+    for first in filter(None, (document["first_stuck"], document["first_late"])):
+        first["file"] = None  # it depends on --out
     keys = document.keys() - {"failures", "before", "jobs", "wall_s"}
     return failures, {key: document[key] for key in keys}
 
