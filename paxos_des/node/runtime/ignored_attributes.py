@@ -54,8 +54,7 @@ class IgnoredAttributes(ValueRecorder):
             earlier_had_none = form == earlier and slot not in self._omitted
             if earlier_had_none or form != earlier:
                 self._omitted[slot] = {}
-            for path, part in _dataclasses_in(value):
-                contents = _contents_of(part)
+            for path, part, contents in _dataclasses_in(value):
                 known = self._omitted[slot].setdefault(path, {} if earlier_had_none else contents)
                 self._compare(part, contents, known)
                 known.update(contents)
@@ -91,7 +90,7 @@ def _key_of(part: object) -> bytes:
     return recorded_key(recorded(part, ANY_OBJECT))
 
 
-def _dataclasses_in(value: object) -> Iterator[tuple[_Path, object]]:
+def _dataclasses_in(value: object) -> Iterator[tuple[_Path, object, _Contents]]:
     """Yield the parts of a value that are defined by their fields, including the value itself."""
     visits: Counter[int] = Counter()
     parts: list[tuple[_Path, Any]] = [((), value)]
@@ -99,9 +98,13 @@ def _dataclasses_in(value: object) -> Iterator[tuple[_Path, object]]:
         visits[id(part)] += 1
         if visits[id(part)] > _PATHS_MAX:
             continue
+        inner_parts = list(_compared_parts(part))
         if LAYOUTS[type(part)].is_defined_by_fields:
-            yield path, part
-        for step, inner in _compared_parts(part):
+            contents = _contents_of(part)
+            yield path, part, contents
+            private = [name for name in contents if _may_be_cache(part, name)]
+            inner_parts += [(name, getattr(part, name)) for name in private]
+        for step, inner in inner_parts:
             if type(inner) not in SCALARS:
                 parts.append(((*path, step), inner))
 

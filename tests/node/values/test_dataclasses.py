@@ -133,6 +133,7 @@ SHAPES = (
     set,
     dict.fromkeys,
     lambda pairs: Entry(SimpleNamespace(**dict(pairs))),
+    lambda pairs: having(Entry(1), _parts=dict(pairs)),
 )
 
 
