@@ -72,6 +72,19 @@ def pytest_itemcollected(item: pytest.Item) -> None:
         item.add_marker("snapshot")
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem():
+    """Move most cases of a `sampled` test to `make quality`."""
+    items = yield
+    if isinstance(items, list):  # the cases of one function
+        in_ci = [item for item in items if not item.get_closest_marker("quality")]
+        for number, item in enumerate(in_ci):
+            sampled = item.get_closest_marker("sampled")
+            if sampled and number % sampled.kwargs["every"]:
+                item.add_marker("quality")
+    return items
+
+
 @pytest.fixture
 def few_similar_runs(monkeypatch):
     """At the size of CI, the replay of a fixed failure tries a tenth of its similar runs."""

@@ -78,6 +78,10 @@ def test_ci_runs_every_test_that_is_not_marked_for_a_later_tier(kinds):
     assert selected(kinds, "real-time") == marked(kinds, "nightly") != set()
 
 
+def test_the_cases_of_a_sampled_test_are_split_between_ci_and_quality(kinds):
+    assert set() < marked(kinds, "sampled") & marked(kinds, "quality") < marked(kinds, "sampled")
+
+
 def test_the_oldest_python_runs_the_tests_that_are_marked_for_it(kinds):
     expected = marked(kinds, "smoke", "interpreter", "spawn", "compare")
 

@@ -106,6 +106,7 @@ def test_an_unknown_class_is_refused(monkeypatch):
         main()
 
 
+@pytest.mark.quality
 @each_of(DEPARTING)
 def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety(pair):
     seeds = sized(ci=70, full=300)  # not each schedule in which it fires breaks a rule
@@ -117,6 +118,7 @@ def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety
     assert report.never_reached == []
 
 
+@pytest.mark.sampled(every=6)
 @each_of(CONFORMING)
 def test_any_other_optimisation_fires_and_passes_safety(pair):
     report = search(pair.keys(pair.safe), SEEDS, pair.checks)
@@ -125,6 +127,7 @@ def test_any_other_optimisation_fires_and_passes_safety(pair):
     assert not any(report.skipped[law] == report.schedules for law in LAWS)
 
 
+@pytest.mark.sampled(every=6)
 @each_of(CONFORMING)
 def test_any_other_optimisation_breaks_no_classic_rule(pair):
     """So few seeds may miss a mark, so the verdict may be "unknown"."""

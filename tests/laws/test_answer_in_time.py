@@ -145,7 +145,8 @@ def test_shrink_keeps_a_failure_wherever_its_time_ends(clock, tmp_path):
 def test_a_continued_search_never_makes_a_saved_failure_larger(clock, tmp_path):
     def size_after(runs):
         clock.runs, clock.late_from = 0, runs
-        (bug,) = fuzz(protocol=MENCIUS, seeds=1, max_seconds=1000, folder=tmp_path).bugs
+        options = {"strategy": "random-delays", "max_seconds": 1000, "folder": tmp_path}
+        (bug,) = fuzz(protocol=MENCIUS, seeds=1, **options).bugs
         assert Failure.load(tmp_path / bug.report.file).schedule == bug.failure.schedule
         return bug.report.before, len(bug.failure.schedule)
 

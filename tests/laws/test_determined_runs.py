@@ -95,6 +95,7 @@ def cases(folder, programs):
         yield source, groups, Scenario.named("own").replace(protocol=protocol, requests=8), number
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("first", range(0, sized(ci=36, full=1_800), 9))
 def test_observing_a_run_does_not_change_it(first, tmp_path):
     for source, groups, scenario, seed in cases(tmp_path, range(first, first + 9)):

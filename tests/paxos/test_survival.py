@@ -55,6 +55,7 @@ def test_a_scenario_with_faults_is_survived(name: str) -> None:
         assert {outcome.is_bounded for outcome in outcomes} == {True, False}
 
 
+@pytest.mark.quality
 @pytest.mark.parametrize("name", SHIPPED)
 def test_a_scenario_with_faults_is_survived_and_has_each_of_its_faults(name: str) -> None:
     scenario, seeds = Scenario.named(name), range(sized(ci=20, full=1_000))

@@ -89,6 +89,7 @@ def test_a_mutant_is_found_and_passes_after_its_fix(find, name):
     assert_needs_its_bug(find(bug, first_seed), bug.twin)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", sized(ci=MISTAKES_OF_EACH_PROTOCOL, full=MISTAKES))
 @saved_and_searched
@@ -98,6 +99,7 @@ def test_a_mistake_is_found_and_passes_after_its_fix(find, name):
     assert_needs_its_bug(find(bug), bug.twin)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("first_seed", sized(ci=[0], full=[0, 1_000_000, 2_000_000]))
 @pytest.mark.parametrize("kind", one_per(lambda kind: kind.__base__, STALLS))

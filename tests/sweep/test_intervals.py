@@ -214,6 +214,7 @@ def test_the_interval_of_all_or_nothing_covers_any_probability(runs):
         assert binom.pmf(found["point"], runs, truth)[is_covered].sum() >= 0.95
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("runs", [3, 10, 50])
 @pytest.mark.parametrize("dead", [0, 0.02, 0.3])
 def test_availability_is_covered_if_a_few_runs_are_dead(runs, dead):
@@ -272,6 +273,7 @@ def test_a_consistent_loss_is_significant_unless_outages_may_hide(keys, primary_
     assert (summarize(table, "availability")["low"][0] > 0.97) == is_clear
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("runs", "lossy"), [(5, 0.3), (20, 0.1), (50, 0.04), (50, 0.2)])
 def test_availability_is_covered_if_most_runs_are_perfect(runs, lossy):
     random, shape = default_rng(runs), (sized(ci=200, full=2_000), runs)

@@ -4,7 +4,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
 
@@ -25,10 +24,16 @@ SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 """A run takes a millisecond."""
 VARY = {"drop": [0, 0.05, 0.1]}
 SCRIPT = """
-import sys
+import itertools, os, signal, sys
 from paxos_des import Scenario
 from paxos_des.sweep import sweep
 
+def kill_before_rename(event, arguments, numbers=itertools.count(1)):
+    is_result = event == "os.rename" and arguments[1].endswith(".parquet")
+    if is_result and next(numbers) == int(sys.argv[4]):
+        os.killpg(0, signal.SIGKILL)
+
+sys.addaudithook(kill_before_rename)
 scenario = Scenario(requests=5, acceptors=3, leaders=1)
 vary = {"drop": [place / 100 for place in range(int(sys.argv[2]))]}
 sweep(vary, scenario, replications=int(sys.argv[3]), out=sys.argv[1], jobs=2)
@@ -90,20 +95,17 @@ def test_finished_points_are_not_run_again(tmp_path: Path, monkeypatch: pytest.M
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_killed_sweep_continues_with_the_same_rows(tmp_path: Path) -> None:
-    """Kill it several times, a little later each time."""
+    """Kill it several times, while it is saving a point."""
     points, replications, kills = sized(ci=(8, 50, 3), full=(100, 100, 10))
     drops = [place / 100 for place in range(points)]
     whole = sweep({"drop": drops}, SMALL, replications=replications)
     command = [sys.executable, "-c", SCRIPT, str(tmp_path / "out"), str(points), str(replications)]
-    done: list[Path] = []
     for number in range(kills):
-        with subprocess.Popen(command, start_new_session=True) as process:
-            known = len(done)
-            while process.poll() is None and len(done) <= known + number % 3:
-                time.sleep(0.003 * number)
-                done = list((tmp_path / "out" / POINTS).glob("*.parquet"))
-            os.killpg(process.pid, signal.SIGKILL)
-    subprocess.run(command, check=True)
+        killed = subprocess.run(
+            [*command, str(2 + number % 3)], start_new_session=True, check=False
+        )
+        assert killed.returncode == -signal.SIGKILL
+    subprocess.run([*command, "0"], check=True)
 
     assert_frame_equal(pd.read_parquet(tmp_path / "out" / TABLE), whole)
 

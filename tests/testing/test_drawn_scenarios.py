@@ -222,6 +222,7 @@ def test_a_correct_lease_survives_takeovers():
     assert not is_found(WithSameLease, examples_max=sized(ci=10, full=100))
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize("protocol", ["multi-paxos", RAFT], ids=["paxos", "raft"])
 def test_a_correct_protocol_is_safe(protocol):

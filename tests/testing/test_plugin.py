@@ -78,12 +78,14 @@ def test_slow_runs_are_no_failure(pytester: pytest.Pytester) -> None:
 
         from hypothesis import given, settings, strategies as st
         from paxos_des import Run, Scenario
-        from paxos_des.testing import assert_histories_agree, runs
+        from paxos_des.testing import assert_histories_agree, engine, runs
 
         def simulate(*given, **named):
-            time.sleep(0.11)
+            delays.append(0.11)
             return real(*given, **named)
 
+        delays = [0.0]
+        time.perf_counter = engine.perf_counter = lambda: sum(delays)
         real, Run._simulate = Run._simulate, simulate
         DUEL = Scenario.named("duel")
         SOME = settings(max_examples=11)

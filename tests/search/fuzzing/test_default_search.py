@@ -135,6 +135,7 @@ def test_the_keys_of_the_user_stay(keys):
     assert len({str(one) for one in drawn}) > 20
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("keys", [{}, {"protocol": Unchanged}, *USERS_KEYS], ids=str)
 def test_correct_paxos_passes_with_any_keys(keys):
     report = fuzz(seeds=sized(ci=14, full=1_500), **FIND, **keys)
@@ -257,6 +258,7 @@ class Impatient(NeedsAll):
         super().on_request(request)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("protocol", [NoBacktracking, CandidateNeverRetries, QuietAfterRestart])
 def test_a_bug_of_progress_is_stuck_and_no_violation(protocol):
     seeds = sized(ci=48, full=128)
