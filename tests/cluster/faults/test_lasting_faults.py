@@ -250,11 +250,12 @@ def test_a_cluster_that_stops_shortly_before_the_horizon_is_not_ok(until, verdic
 def test_some_variants_keep_clients_at_work_until_the_faults_last():
     variation = Variation(LASTING.replace(protocol=Alone), 1)
     variants = {variation.scenario_of(seed, 9) for seed in range(12)}
-    (slow,) = (one for one in variants if one.think_max_us > LASTING.think_max_us)
+    slow = [one for one in variants if one.think_max_us > LASTING.think_max_us]
 
-    history = simulate(slow, seed=0, record="nothing").client_history
-
-    assert any(5_000_000 < one.at_us < 6_000_000 for one in history)
+    assert slow
+    for variant in slow:
+        history = simulate(variant, seed=0, record="nothing").client_history
+        assert any(5_000_000 < one.at_us < 6_000_000 for one in history)
 
 
 def test_a_protocol_that_needs_all_nodes_is_not_blamed_if_one_is_lost():
