@@ -46,7 +46,7 @@ def empty_folder_and_no_windows(tmp_path, monkeypatch):
 
 
 def lines_of(axes):
-    return [one for one in axes.lines if one.get_linestyle() in (":", "-")]
+    return [one for one in axes.lines if one.get_linestyle() != "None"]
 
 
 @pytest.mark.parametrize("seed", range(sized(ci=len(WAYS), full=15)))
