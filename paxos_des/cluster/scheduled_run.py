@@ -210,7 +210,7 @@ def run_scheduled(
         ends_in_time=ends_in_time, reached=simulation.cluster.roster.reached, reasons=reasons,
         no_contact=simulation.no_contact, tolerated=exceptions.tolerated, logged=exceptions.logged,
         warnings=tuple(simulation.warnings.values()),
-ignored_attributes=simulation.warnings.get(IGNORED_ATTRIBUTES),
+        ignored_attributes=simulation.warnings.get(IGNORED_ATTRIBUTES),
         situations=situations.at_end(is_progress_judged=False),
         sent=simulation.cluster.network.sent_by_type,
     )  # fmt: skip

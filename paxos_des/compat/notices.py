@@ -1,10 +1,6 @@
 """Tells users what has replaced the things that they use."""
 
-import sys
-import warnings
-
-from paxos_des.names import is_of_package
-from paxos_des.support.text import InputWarning
+from paxos_des.support.text import InputWarning, warn_about_input
 
 
 class NameDeprecationWarning(InputWarning, DeprecationWarning):
@@ -12,15 +8,7 @@ class NameDeprecationWarning(InputWarning, DeprecationWarning):
 
 
 def notify(message: str) -> None:
-    """Warn at the nearest line of the user's code."""
-    frame, level = sys._getframe(), 1
-    while frame.f_back is not None:
-        if "importlib._bootstrap" not in frame.f_code.co_filename:  # `warn` skips these frames
-            if not is_of_package(frame.f_globals.get("__name__")):
-                break
-            level += 1
-        frame = frame.f_back
-    warnings.warn(message, NameDeprecationWarning, stacklevel=level)
+    warn_about_input(message, NameDeprecationWarning)
 
 
 def renamed(old: str, new: str) -> None:

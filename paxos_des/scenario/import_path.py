@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from importlib import invalidate_caches
 from os.path import realpath
 from pathlib import Path
@@ -15,15 +16,19 @@ from paxos_des.scenario.project_layout import (
     project_root,
     source_of_module,
 )
-from paxos_des.support.source_finder import FALLBACKS
+from paxos_des.support.source_finder import FALLBACKS, FallbackFinder
 
 REMEDY = (
-    "run each project in its own process, with no other project on the import path, or make each "
-    "a package with relative imports"
+    "run each project in its own process with the paxos-des command and no other project on "
+    "PYTHONPATH, or make each a package with relative imports"
 )
 _HOMES: dict[Path, str] = {}
 """The directories from which files were loaded. Each has the string that we put on `sys.path`,
 whose identity tells it from an entry that the user added."""
+_ADDED: set[tuple[Path, Path]] = set()
+"""Each file with the directories that it has put on `sys.path` itself."""
+GROUP_FOLDERS: dict[Path, list[Path]] = {}
+"""For a file, the directories of all groups of its protocol."""
 
 
 class ForeignImport(NamedTuple):
@@ -45,6 +50,15 @@ class ForeignImport(NamedTuple):
 
 def add_fallbacks(folders: Iterable[Path | str]) -> None:
     FALLBACKS[:] = dict.fromkeys((*map(str, folders), *FALLBACKS))
+    if FALLBACKS and FallbackFinder not in sys.meta_path:
+        sys.meta_path.append(FallbackFinder)
+
+
+@contextmanager
+def noting_added_paths(file: Path) -> Iterator[None]:
+    before = set(map(realpath, sys.path))
+    yield
+    _ADDED.update((file, Path(entry)) for entry in set(map(realpath, sys.path)) - before)
 
 
 def extend_path(folder: Path, fallbacks: list[Path], *, is_home: bool = True) -> None:
@@ -61,7 +75,7 @@ def require_own_imports(file: Path, earlier: list[Path]) -> None:
     """
     for foreign in foreign_imports(file):
         entry = str(foreign.folder)
-        used = (imported.file for other in earlier for imported in all_imports(other))
+        used = (own for other in earlier for _, own, root in all_imports(other) if root)
         is_ours = entry in sys.path and not _is_on_users_path(foreign.folder)
         if _is_from_python_m(entry) and not file.is_relative_to(entry):
             is_ours = True
@@ -90,7 +104,10 @@ def foreign_imports(file: Path, package: str = "") -> Iterator[ForeignImport]:
         if is_installed := INSTALLED.search(str(found)):  # a file may be named after a library
             is_foreign = own is not None and name != top
         elif own is None:
-            is_foreign = is_in_use and not is_chosen and folder not in nearby
+            is_near = folder in (*nearby, *GROUP_FOLDERS.get(file, ()))
+            is_foreign = is_in_use and not is_chosen and not is_near
+        elif is_chosen and not is_in_use and _is_own_library(folder, file):
+            is_foreign = False
         elif own.name == "__init__.py" and not bytes_in(own).strip():
             is_foreign = False  # likewise a test directory
         elif root is None or root in nearby:
@@ -103,6 +120,12 @@ def foreign_imports(file: Path, package: str = "") -> Iterator[ForeignImport]:
                 is_fatal = found.name != "__init__.py" and not is_installed
             is_fatal &= root is not None and own != file and source_of_module(top) is not None
             yield ForeignImport(name, own, found, folder, is_fatal)
+
+
+def _is_own_library(folder: Path, file: Path) -> bool:
+    """Return whether a file asked for a directory, or has it as a plain subdirectory."""
+    is_inside = file.parent in folder.parents and project_root(folder) == project_root(file.parent)
+    return (file, folder) in _ADDED or (is_inside and not (folder / file.name).exists())
 
 
 def _is_from_python_m(entry: str) -> bool:

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from paxos_des.names import is_of_package
 
 _ROOT_MARKS = (".git", "pyproject.toml")
+_MAIN_GUARDS = ("__name__ == '__main__'", "'__main__' == __name__")
 
 
 class Import(NamedTuple):
@@ -123,6 +124,8 @@ def imported_names(source: bytes) -> list[str] | None:
                 names.append(name)
             case ast.If(ast.Name("TYPE_CHECKING") | ast.Attribute(attr="TYPE_CHECKING")):
                 nodes += node.orelse
+            case ast.If(ast.Compare() as test) if ast.unparse(test) in _MAIN_GUARDS:
+                nodes += node.orelse
             case _:
                 nodes += ast.iter_child_nodes(node)
     return names
@@ -143,15 +146,15 @@ def source_of_module(name: str) -> Path | None:
     first, *others = parts = name.split(".")
     if not all(parts):
         return None
-    if name in sys.modules:
-        origin = getattr(sys.modules[name], "__file__", None)
-    else:
+    origin = getattr(module := sys.modules.get(name), "__file__", None)
+    if getattr(module, "__name__", None) != name:  # a shim may have put another module in its place
         try:
             folders = [str(path) for path in (Path.cwd(), *project_folders(Path.cwd()))]
-            spec = find_spec(first) or PathFinder.find_spec(first, folders)
+            spec = PathFinder.find_spec(first) if module else find_spec(first)
+            spec = spec or PathFinder.find_spec(first, folders)
         except (ImportError, ValueError):
             return None
         for part in others:
             spec = spec and PathFinder.find_spec(part, list(spec.submodule_search_locations or ()))
-        origin = spec and spec.origin
+        origin = spec.origin if spec else origin
     return Path(origin) if origin and origin.endswith(".py") else None

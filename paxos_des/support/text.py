@@ -5,11 +5,14 @@ Keeps the cells of a CSV file from being taken for formulas.
 import codecs
 import io
 import re
+import sys
 import warnings
 from collections.abc import Iterator
 from pathlib import Path
+from traceback import walk_stack
 
 from paxos_des.errors import InputError
+from paxos_des.names import is_of_package
 
 DATA_BYTES_MAX = 2**26
 """Maximum size of a client history, and of a file with measured times."""
@@ -42,8 +45,17 @@ class InputWarning(UserWarning):
     """Says what was assumed about a file. The command line prints it as one line."""
 
 
-def warn_about_input(message: str) -> None:
-    warnings.warn(message, InputWarning, stacklevel=2)
+def warn_about_input(message: str, category: type[InputWarning] = InputWarning) -> None:
+    """Issue a warning that points at the user's line."""
+    level = 2
+    for frame, _ in walk_stack(sys._getframe(1)):
+        if "importlib._bootstrap" in frame.f_code.co_filename:  # `warn` skips these frames
+            continue
+        module = frame.f_globals.get("__name__")
+        if not is_of_package(module) and module != "contextlib":  # it wraps some of our functions
+            break
+        level += 1
+    warnings.warn(message, category, stacklevel=level)
 
 
 def decode_text(

@@ -1,7 +1,8 @@
 """A protocol file is an ordinary module, and naming it always runs its current code."""
 
-import importlib
+import importlib.util
 import os
+import py_compile
 import subprocess
 import sys
 from pathlib import Path
@@ -307,3 +308,54 @@ def test_a_test_imports_its_own_neighbour_although_another_was_named():
     write("violated/test_two.py", "import solo\ndef test(): assert 'violated' in solo.__file__")
 
     subprocess.run([sys.executable, "-m", "pytest"], check=True)
+
+
+@pytest.mark.parametrize("file", ["solo.py", "heir.py"])
+@pytest.mark.parametrize("loader", ["spec", "pytest"])
+def test_a_module_from_another_loader_is_not_assumed_to_be_current(loader, file):
+    write("solo.py" if loader == "spec" else "test_solo.py", CODES["ok"])
+    sys.path.insert(0, str(Path.cwd()))
+    if loader == "spec":
+        spec = importlib.util.spec_from_file_location("solo", Path("solo.py").resolve())
+        module = sys.modules["solo"] = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(module)
+    else:
+        module = importlib.import_module("test_solo")  # pytest rewrites files of such a name
+    write(module.__file__, CODES["violated"])
+
+    if file == "solo.py":
+        assert verdict(module.__file__) == "violated"
+    else:
+        write(file, f"from {module.__name__} import Member")
+        with pytest.warns(InputWarning, match="solo.py may have changed"):
+            verdict(file)
+
+
+@pytest.mark.parametrize("is_reloaded", [False, True])
+@pytest.mark.parametrize("file", ["solo.py", "heir.py"])
+def test_old_bytecode_with_the_same_timestamp_and_size_never_runs(file, is_reloaded, monkeypatch):
+    monkeypatch.setattr(sys, "dont_write_bytecode", False)
+    sys.path.insert(0, str(Path.cwd()))
+    write("heir.py", "from solo import Member")
+    for expected, code in CODES.items():
+        write("solo.py", code.ljust(1000))
+        os.utime("solo.py", (1, 1))
+        if is_reloaded:
+            importlib.reload(importlib.import_module("solo"))
+        elif expected == "ok":
+            py_compile.compile("solo.py")
+
+    assert verdict(file) == "violated"
+
+
+@pytest.mark.parametrize("position", range(8))
+def test_an_import_hook_may_delegate_to_all_others(position, monkeypatch):
+    class Hook:
+        def find_spec(self, *arguments):
+            specs = (other.find_spec(*arguments) for other in sys.meta_path if other is not self)
+            return next(filter(None, specs), None)
+
+    monkeypatch.setattr(sys, "meta_path", sys.meta_path.copy())
+    sys.meta_path.insert(-position, Hook())
+
+    assert importlib.util.find_spec("absent_library") is None

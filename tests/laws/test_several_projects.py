@@ -14,7 +14,7 @@ from shell import assert_refuses, in_process
 from sizes import sized
 
 from paxos_des import InputError, Scenario, simulate
-from paxos_des.search import Failure
+from paxos_des.search import Failure, replay_failure
 from paxos_des.search.failures.shell_commands import file_command
 from paxos_des.support.text import InputWarning
 
@@ -135,6 +135,7 @@ def write_failure(folder, expected, name="solo.py:Member"):
 
 @pytest.mark.parametrize("seed", range(sized(ci=6, full=100)))
 @pytest.mark.parametrize("name", ["solo.py:Member", "solo:Member"])
+@pytest.mark.filterwarnings("ignore:.*the name also fits")
 def test_each_failure_finds_the_code_of_its_own_folder(name, seed, monkeypatch):
     random = Random(seed)  # noqa: S311 - it is seeded
     folders = random.sample([".", "first", "second", "first/inner"], 3)
@@ -204,3 +205,101 @@ def test_a_script_outside_the_current_folder_finds_its_failure(neighbour, monkey
 
     assert names["verdict"] == "violated"
     assert json.loads(Path("bug.json").read_text())["protocol"].endswith("src/solo.py:Member")
+
+
+def record_origin(file, rules):
+    """Give a failure the hash of the buggy `solo.py`, and the rules of some release."""
+    document = json.loads(Path(file).read_text().replace("template.py", "solo.py"))
+    document["scenario"]["rules"] = rules
+    write(file, json.dumps(document))
+
+
+@pytest.mark.parametrize("mark", ["pyproject.toml", "README"])
+@pytest.mark.parametrize("is_importable", [False, True])
+def test_a_module_above_the_project_never_runs_without_trust(mark, is_importable, monkeypatch):
+    write("solo.py", f"open('imported', 'w').close(){CODES['ok']}")
+    write(f"mine/{mark}")
+    monkeypatch.chdir("mine")
+    file = write_failure(".", "violated", "solo:Member")
+    Path("lib").mkdir()
+    Path("solo.py").rename("lib/solo.py")
+    if is_importable:
+        sys.path.insert(0, str(Path("lib").resolve()))
+
+    assert in_process("replay", file)[0] == (1 if is_importable else 2)
+    assert not Path("imported").exists()
+
+
+@pytest.mark.parametrize("rules", [2, 3])
+@pytest.mark.parametrize("name", ["solo.py:Member", "solo:Member"])
+@pytest.mark.parametrize(("folder", "current"), [(".", "inner"), ("inner", ".")])
+@pytest.mark.parametrize("recorded", ["own", "current", "neither"])
+def test_a_failure_chooses_between_two_files_by_its_record_or_warns(
+    rules, name, folder, current, recorded, monkeypatch
+):
+    file = Path(write_failure(folder, "violated" if recorded == "own" else "ok", name)).resolve()
+    record_origin(file, rules)
+    write(f"{current}/solo.py", CODES["violated"] + ("" if recorded == "current" else "# edited"))
+    monkeypatch.chdir(current)
+    sys.path.insert(0, str(Path.cwd()))
+    with warnings.catch_warnings(record=True, action="always") as said:
+        verdict = Failure.load(file, trust=True).replay().verdict
+
+    hides_module = (name, current) == ("solo:Member", "inner")
+    if recorded == "own":
+        assert (verdict, said) == ("violated", [])
+    elif recorded == "neither" and rules == 3 and ".py" in name:
+        assert (verdict, said) == ("ok", [])
+    else:
+        assert "also fits" in str(said[0].message)
+    if rules == 2 and (recorded == "current" or hides_module):
+        assert verdict == "violated"
+
+
+def test_a_helper_from_another_project_confirms_no_fix():
+    file = write_failure("student", "violated")
+    write_project("student", "violated")
+    write_project("reference", "ok")
+    sys.path.insert(0, str(Path("reference").resolve()))
+
+    with pytest.warns(InputWarning, match="import cord gets") as said:
+        replayed = replay_failure(Failure.load(file, trust=True))
+    assert (replayed.verdict, "import cord gets" in replayed.reason) == ("unknown", True)
+    assert {warning.filename for warning in said} == {__file__}
+
+
+@pytest.mark.parametrize("expected", CODES)
+@pytest.mark.parametrize("way", ["shim", "nested shim", "adds its path", "subdirectory", "groups"])
+def test_one_project_is_not_taken_for_two(way, expected):
+    protocol, helper = write_project("mine", expected), f"VERDICT = {expected!r}"
+    if "shim" in way:
+        target = "rear" if way == "shim" else "kit.cord"
+        write(f"mine/{target.replace('.', '/')}.py", helper)
+        write("mine/cord.py", f"import sys, {target}\nsys.modules[__name__] = {target}")
+    elif way == "groups":
+        write("other/heir.py", "import paxos_des, solo, cord\nclass Heir(solo.Member): ...")
+        protocol = f"rear={protocol}:Member,fore=other/heir.py:Heir"
+    else:
+        library = str(Path("mine/lib" if way == "subdirectory" else "lib").resolve())
+        write("mine/cord.py")
+        write(f"{library}/cord.py", helper)
+        if way == "subdirectory":
+            sys.path.insert(0, library)
+        else:
+            code = Path(protocol).read_text()
+            write(protocol, f"import sys\nsys.path.insert(0, {library!r})\n{code}")
+
+    assert outcome(protocol) == expected
+
+
+@pytest.mark.parametrize("test", ['__name__=="__main__"', "'__main__' == __name__"])
+def test_an_import_that_only_a_script_runs_blocks_nothing(test):
+    assert outcome(write_project("first", "ok")) == "ok"
+    write(file := write_project("second", "violated"), f"if {test}: import cord{CODES['violated']}")
+
+    assert outcome(file) == "violated"
+
+
+def test_a_relative_import_does_not_take_the_plain_name():
+    assert outcome(write_project("first", "ok", "relative")) == "ok"
+    assert outcome(write_project("second", "violated")) == "violated"

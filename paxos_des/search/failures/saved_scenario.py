@@ -21,21 +21,28 @@ from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import CODE_KEYS
 from paxos_des.search.failures.size_limits import check_lists, check_size
-from paxos_des.search.failures.trust import admit_code, is_ambiguous
+from paxos_des.search.failures.trust import CodeRecord, admit_code, is_ambiguous
 from paxos_des.support.extras import MissingLibraryError
 from paxos_des.support.files import reject_file
 
+_RULES_UP_TO_0_11 = (None, 0, 1, 2)
 _SAVED_NAMES: dict[tuple[Path | None, str], str] = {}
 """What the failures in a folder call a protocol that needs a longer name in this process."""
 
 
 def scenario_with_code(
-    keys: Mapping[str, Any], where: str, folder: Path | None, *, trust: bool
+    keys: Mapping[str, Any],
+    where: str,
+    folder: Path | None,
+    made_with: object = None,
+    *,
+    trust: bool,
 ) -> Scenario:
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
     protocol = checked_protocol(keys, where)
+    record = CodeRecord(made_with, starts_at_folder=keys.get("rules") not in _RULES_UP_TO_0_11)
     try:
-        if (local := admit_code(protocol, where, folder, trust=trust)) != protocol:
+        if (local := admit_code(protocol, where, folder, record, trust=trust)) != protocol:
             _SAVED_NAMES[folder, local] = protocol
             protocol, keys = local, {**keys, "protocol": local}
         groups = kinds_of(protocol).keys()
