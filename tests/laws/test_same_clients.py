@@ -68,6 +68,36 @@ class Replicates:
         self.reply(request)
 
 
+class Delegates:
+    def step(self):
+        self.send("back-0", {"request": (yield self.receive(Request))[1]})
+
+
+class Announces:
+    def step(self):
+        self.send("front-0", "ready")
+        self.reply((yield self.receive(Request))[1])
+
+
+class ServesWhenReady:
+    def step(self):
+        if (message := (yield self.receive())[1]) != "ready":
+            self.reply(message)
+
+
+class RelaysWhenReady:
+    def step(self):
+        if (message := (yield self.receive())[1]) != "ready":
+            self.send("back-0", message)
+
+
+class Gossips:
+    def step(self):
+        self.send("front-0", {"rumour": 1})
+        self.storage["last"] = (yield self.receive())[1]["rumour"]
+        yield self.sleep(0.1)
+
+
 class Stores:
     def step(self):
         self.storage["last"] = (yield self.receive())[1]["request"]
@@ -122,13 +152,10 @@ def workload_of(scenario):
     ("front", "back", "asked"),
     [
         (Replicates, Stores, ("front",)),
-        (Replicates, RepliesLater, ("front",)),
+        (Delegates, RepliesLater, ("front",)),
         (ServesAnything, Stores, ("front",)),
         (WrapsCalls, Stores, ("front",)),
         (Wraps, Unwraps, ("front",)),
-        (Relays, Serves, ("front", "back")),
-        (Relays, ServesAnything, ("front", "back")),
-        (Serves, ServesAnything, ("front", "back")),
         (Ticks, Stores, ()),
     ],
 )
@@ -142,9 +169,38 @@ def test_clients_contact_the_same_groups_in_every_style(front, back, asked):
         assert run.stats.answered == (6 if asked else 0)
 
 
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize(
+    ("front", "back", "styles"),
+    [
+        (Relays, Serves, STYLES),
+        (Relays, ServesAnything, [Run]),
+        (ServesAnything, Serves, STYLES),
+        (ServesWhenReady, Announces, STYLES),
+        (Gossips, Serves, [EnvProcess, StartProcess]),
+    ],
+)
+def test_a_protocol_that_worked_under_rules_2_keeps_its_run(front, back, styles):
+    for style in styles:
+        protocol = {"front": node_class(front, style), "back": node_class(back, Run)}
+
+        old, new = (simulate(CALM, protocol=protocol, rules=rules, seed=0) for rules in (2, 3))
+
+        assert (new.verdict, new.stats.answered, new.digest) == ("ok", 6, old.digest)
+
+
 @pytest.mark.parametrize("style", STYLES)
-def test_a_relay_that_is_not_recognised_is_named(style):
-    protocol = {"front": node_class(Relays, style), "back": node_class(Replicates, style)}
+def test_a_process_that_waits_in_a_silent_cluster_gets_advice(style):
+    with pytest.warns(UntestedWarning) as warned:
+        simulate("own", protocol=node_class(Stores, style), seed=0)
+
+    assert any("clients_ask=node" in str(one.message) for one in warned)
+
+
+@pytest.mark.parametrize("style", STYLES)
+@pytest.mark.parametrize(("front", "back"), [(Relays, Replicates), (RelaysWhenReady, Announces)])
+def test_a_relay_that_is_not_recognised_is_named(front, back, style):
+    protocol = {"front": node_class(front, style), "back": node_class(back, style)}
 
     with pytest.warns(UntestedWarning, match=r"receive\(\) in front .*clients_ask=back,front"):
         simulate(CALM, protocol=protocol, seed=0)
