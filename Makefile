@@ -31,7 +31,7 @@ PLAIN := $(IN_CI) and not browser and not compare
 # At full size, the whole file of a `spawn` test runs.
 WITH_SPAWN := $(if $(filter 1,$(FULL_SIZE)),,spawn and )$(IN_CI)
 # The code that these test reads bytecode or frames, or replaces parts of the standard library.
-INTERPRETER := tests/pythons tests/hosting tests/search/exploring
+INTERPRETER := tests/pythons tests/hosting tests/search/exploring tests/sim/node_env
 
 # A .venv of another Python is made anew, if PYTHON is given.
 ifneq ($(origin PYTHON),file)

@@ -49,7 +49,12 @@ def is_selected(call, path, markers):
 
     marked = defaultdict(bool, dict.fromkeys(markers, True))
     is_marked = eval(call.markers or "True", {}, marked)  # noqa: S307 - our own Makefile
-    return is_marked and is_in(call.paths or ["tests"]) and not is_in(call.ignore)
+    return (
+        path.match("test_*.py")
+        and is_marked
+        and is_in(call.paths or ["tests"])
+        and not is_in(call.ignore)
+    )
 
 
 @pytest.fixture(scope="module")

@@ -64,6 +64,7 @@ def test_every_kind_of_failure_is_reported_with_a_command_for_its_file(run_pytes
     assert "\nits output\n" in done.stdout
     assert "3 passed" in done.stdout
     assert "1 skipped" in done.stdout
+    assert "2 crashed" in done.stdout
 
 
 @pytest.mark.parametrize("options", [["-k", "no_such_name"], ["test_a.py", "test_missing.py"]])

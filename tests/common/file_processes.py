@@ -84,7 +84,7 @@ def _test_files(config):
 
 
 class Results:
-    """Prints a line for each file, and at the end all failures, with commands that repeat them."""
+    """Prints each file's result as it arrives, and at the end the commands that repeat failures."""
 
     def __init__(self, config):
         self._command = [*VARIABLES, os.path.relpath(sys.executable), "-m", "pytest"]
@@ -92,22 +92,23 @@ class Results:
             if value:
                 self._command += [flag, value]
         self._counts = Counter()
-        self._failed = {}
+        self._failed = []
 
     def add(self, file, code, printed):
         summaries = re.findall(r"(?m)^[= ]*((?:\d+ \w|no tests ran).* in [\d.]+s)", printed)
         summary = summaries[-1] if summaries else f"ended early with exit code {code}"
         if code not in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED) or not summaries:
-            self._failed[file] = printed
+            self._failed.append(file)
+            _say(f"\n{file}\n{printed}")
         elif code == pytest.ExitCode.NO_TESTS_COLLECTED and "skipped" not in summary:
             return
-        for count, outcome in re.findall(r"(\d+) (passed|failed|error|skipped)", summary):
+        for count, outcome in re.findall(r"(\d+) (x?passed|x?failed|error|skipped)", summary):
             self._counts[outcome] += int(count)
+        if not summaries:
+            self._counts["crashed"] += 1
         _say(f"{'FAILED ' if file in self._failed else ''}{file}: {summary}")
 
     def finish(self):
-        for file, printed in sorted(self._failed.items()):
-            _say(f"\n{file}\n{printed}")
         for file in sorted(self._failed):
             _say(f"FAILED; to repeat it: {shlex.join([*self._command, file])}")
         _say(", ".join(f"{count} {name}" for name, count in self._counts.items()) or "no tests ran")

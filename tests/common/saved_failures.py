@@ -20,7 +20,7 @@ FOLDER = ROOT / "tests" / "saved"
 
 
 def saved_failure(scenario, seeds, **options):
-    """Return the first failure that `fuzz` found with these arguments."""
+    """Return the first failure that `fuzz` found with these arguments. `seeds` is a range."""
     name = "-".join(one.rpartition(":")[2] for one in scenario.protocol.split(","))
     inputs = json.dumps([_keys_of(scenario), seeds.start, options], sort_keys=True)
     file = FOLDER / f"{name}-{sha256(inputs.encode()).hexdigest()[:8]}.json.xz"
