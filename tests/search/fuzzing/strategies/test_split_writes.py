@@ -8,6 +8,7 @@ from unittest.mock import patch
 import pytest
 from hypothesis import Phase, given, seed, settings
 from hypothesis import strategies as st
+from shell import in_process
 
 from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
 from paxos_des.checks.suite import CHECKS
@@ -196,6 +197,37 @@ def test_only_the_buggy_twin_fails_and_its_failures_replay(buggy, correct, keys)
     for short, replay in failures:
         assert str(replay().violation) == str(short.attempt.violation)
     assert not any(short.attempt.violation for short, _ in split_runs(correct, keys, 24))
+
+
+class ReportsOnce(Node):
+    """Makes an unrelated write between storing its promise or vote and reporting it."""
+
+    def run(self):
+        steps = {
+            "promise 1": PromiseMade(1),
+            "promise 2": PromiseMade(2),
+            "vote": VoteCast(0, 2, "x"),
+        }
+        for item, report in steps.items() if self.name != "node-2" else ():
+            if item not in self.storage:
+                yield self.sleep(0.01 if self.name == "node-0" else 0.009)
+                self.storage[item] = True
+                self.storage["last"] = item
+                self.emit(report)
+        yield self.sleep(0.1)
+        self.learned(0, "x")
+        self.learned(1, "without votes")
+
+
+@pytest.mark.parametrize("at", ["15ms", "25ms"])
+def test_a_report_that_a_split_loses_causes_no_false_alarm(at, tmp_path):
+    crash = {"at": at, "crash": "node-0", "when": "between-writes"}
+
+    run = simulate(Scenario(protocol=ReportsOnce, nodes=3, requests=0, faults=[crash]))
+    run.trace.save(tmp_path / "trace.jsonl")
+
+    assert run.first_violation.message.startswith("slot 1: ")
+    assert "slot 1: " in in_process("check", str(tmp_path / "trace.jsonl"))[1]
 
 
 @pytest.mark.parametrize("every_us", [1_000, 80_000])
