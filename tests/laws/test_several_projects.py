@@ -245,14 +245,14 @@ def test_a_failure_chooses_between_two_files_by_its_record_or_warns(
     with warnings.catch_warnings(record=True, action="always") as said:
         verdict = Failure.load(file, trust=True).replay().verdict
 
-    hides_module = (name, current) == ("solo:Member", "inner")
-    if recorded == "own":
+    may_start_here = (rules, current) == (2, "inner")
+    if recorded == "own" and not may_start_here:
         assert (verdict, said) == ("violated", [])
     elif recorded == "neither" and rules == 3 and ".py" in name:
         assert (verdict, said) == ("ok", [])
     else:
         assert "also fits" in str(said[0].message)
-    if rules == 2 and (recorded == "current" or hides_module):
+    if rules == 2 and (recorded == "current" or may_start_here):
         assert verdict == "violated"
 
 
