@@ -11,6 +11,7 @@ from paxos_des.checks.suite import Suite
 from paxos_des.checks.voting import Voting
 from paxos_des.cluster.builder import Builder, ClusterParts
 from paxos_des.cluster.faults.fault_injector import FaultInjector
+from paxos_des.cluster.workload import retries_early
 from paxos_des.compat.node_patches import create_patched
 from paxos_des.compat.old_choices import NETWORKS, UnreliableDisk
 from paxos_des.compat.old_inboxes import opens_inbox
@@ -25,6 +26,7 @@ from paxos_des.compat.old_values import (
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import ClientConfig, PendingRequest
+from paxos_des.node.runtime.connecting_client import ConnectingClient
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.runtime.sticky_client import StickyClient
 from paxos_des.node.storage import KEPT_WRITES
@@ -98,6 +100,13 @@ class _GuessedInboxes(Machine):
     processes_type = _GuessingProcesses
 
 
+class _StubbornClient(ConnectingClient):
+    """`rules = 2`: a client may stay with a silent node that it asked after a slow server."""
+
+    def _correct_guess(self) -> bool:
+        return False
+
+
 class _PatientClient(StickyClient):
     """`rules = 1`: a sticky client never retries early, and rarely moves after a retry."""
 
@@ -138,6 +147,8 @@ class OldBuilder(Builder):
             self.machine_type = with_rule(self.machine_type, _SameSeeds)
         if scenario.inbox_rules == "v1":
             self.machine_type = with_rule(self.machine_type, _GuessedInboxes)
+        if scenario.rules == 2 and retries_early(scenario):  # noqa: PLR2004 - a version
+            self.sticky_type = _StubbornClient
         if scenario.rules == 1:  # the older rules below take precedence
             self.sticky_type = _PatientClient
             self.machine_type = with_rule(self.machine_type, TiedTimeouts)

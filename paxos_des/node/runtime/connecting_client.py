@@ -6,10 +6,12 @@ twice, so the client retries a tentative request early only if it seems to be lo
 
 - A request that was sent in a later period has completed.
 - Nothing has completed for a period. Then only the oldest request moves on, one node at a time.
+- The client has guessed the wrong contact, as `early_attempts` explains.
 """
 
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import ClientConfig, PendingRequest, Workload
+from paxos_des.node.runtime.early_attempts import EarlyAttempts
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.node.runtime.sticky_client import StickyClient
 from paxos_des.node.runtime.timers import Timer
@@ -42,6 +44,11 @@ class ConnectingClient(StickyClient):
         self._overtaken_before = 0  # a request that was sent in this period has completed
         self._has_progress = False  # in this period
         self._guessed_at: int | None = None  # the first request to go to a guessed contact
+        self._attempts = EarlyAttempts()
+
+    @property
+    def _spent_us(self) -> int:
+        return 2 * self.config.request_timeout_us - self._left_us
 
     @property
     def _is_connecting(self) -> bool:
@@ -54,7 +61,13 @@ class ConnectingClient(StickyClient):
             if not self._tentative:
                 self.set_timer_us(CONNECT_TIMER, self._period_us)
             self._tentative.add(sequence)
+            self._attempts.add(sequence, node, self._spent_us)
         return node
+
+    def _reroute(self, asking: PendingRequest) -> None:
+        super()._reroute(asking)
+        if attempts := self._attempts.pending.get(asking.command.sequence):
+            attempts.nodes.append(asking.leader)
 
     def _on_redirect(self, redirect: Redirect) -> None:
         if redirect.sequence in self.asking:
@@ -64,6 +77,7 @@ class ConnectingClient(StickyClient):
     def _on_reply(self, sender: NodeId, reply: Reply) -> None:
         if (asking := self.asking.get(reply.sequence)) is not None:
             self._has_progress = True
+            self._attempts.complete(reply.sequence, sender, self._spent_us + self._period_us)
             sent_in = self._sent_in.pop(reply.sequence, 0)
             self._overtaken_before = max(self._overtaken_before, sent_in)
             if not asking.retries and asking.leader in self.leaders:
@@ -93,6 +107,34 @@ class ConnectingClient(StickyClient):
         if timer != CONNECT_TIMER:
             super().on_timer(timer)
             return
+        self._left_us -= self._period_us
+        if not self._correct_guess():
+            self._retry_lost_requests()
+        self._period += 1
+        self._has_progress = False
+        if self._left_us > self._period_us:
+            self.set_timer_us(CONNECT_TIMER, self._period_us)
+
+    def _correct_guess(self) -> bool:
+        """Replace a wrongly guessed contact, and return whether there was one."""
+        if self._contact is None or self._proven or self._accepting:
+            return False
+        fastest = self._attempts.refute(self._contact, self._spent_us)
+        if fastest is None:
+            return False
+        server = self._contact = fastest.nodes[0]
+        self._guessed_at = self.asked
+        self._period_us = max(self._period_us, fastest.took_us)
+        for sequence, attempts in self._attempts.pending.items():
+            self._sent_in[sequence] = self._period + 1
+            if server not in attempts.nodes:
+                asking = self.asking[sequence]
+                asking.retried_contact = None
+                self._reroute(asking)
+                self.send(server, Request(asking.command))
+        return True
+
+    def _retry_lost_requests(self) -> None:
         for sequence in self._lost_requests():
             asking = self.asking[sequence]
             is_overtaken = self._sent_in[sequence] < self._overtaken_before
@@ -101,11 +143,6 @@ class ConnectingClient(StickyClient):
             self._reroute(asking)
             self._sent_in[sequence] = self._period + 1
             self.send(asking.leader, Request(asking.command))
-        self._period += 1
-        self._has_progress = False
-        self._left_us -= self._period_us
-        if self._left_us > self._period_us:
-            self.set_timer_us(CONNECT_TIMER, self._period_us)
 
     def _lost_requests(self) -> list[int]:
         tentative = sorted(self._tentative)
