@@ -2,32 +2,79 @@
 
 A sweep's clients retry early while they look for a server, which breaks a protocol that doesn't
 deduplicate requests. Such a run is repeated without early retries, and that run fills its row.
+But any rare bug may vanish in a different run, so a violation stands if it can have another cause.
 """
 
 from collections.abc import Mapping
 from typing import Any
 
+from paxos_des.checks.voting import VOTING_CHECKS
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.workload import retries_early
-from paxos_des.node.runtime.connecting_client import CONNECT_TIMER
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.client import RETRY_TIMER, Client, PendingRequest
+from paxos_des.node.runtime.messages import Request
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.events import TimerEvent
+from paxos_des.sim.events import (
+    CONTINUES,
+    STOPS,
+    DropEvent,
+    NemesisEvent,
+    SendEvent,
+    TimerEvent,
+    TraceEvent,
+)
 
 EARLY_RETRY_VIOLATION = "early_retry_violation"
+_NEVER_EXCUSED = ("agreement", "stable-history", *VOTING_CHECKS)
+"""These checks must hold even if a request is executed twice."""
 
 
 class EarlyRetries:
-    """Notes whether a client of a run waited long enough to consider an early retry."""
+    """Notes whether the sweep's early retries are all that has disturbed a run."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self.were_possible = False
-        self._clients = frozenset(cluster.scenario.client_names)
-        if retries_early(cluster.scenario):
-            cluster.trace.observe(TimerEvent, self._on_timer)
+        scenario, trace = cluster.scenario, cluster.trace
+        self._has_retried = False
+        self._has_other_cause = any(
+            (scenario.duplicate, *(rule.duplicate for rule in scenario.links))
+        )
+        self._clients = {name: cluster.machines[name] for name in scenario.client_names}
+        if has_unasked_retries(scenario):
+            trace.observe(Request, self._on_request)
+            trace.observe(TimerEvent, self._on_timer)
+            trace.observe(DropEvent, self._on_drop)
+            for kind in (*STOPS, *CONTINUES, NemesisEvent):
+                trace.observe(kind, self._on_fault)
+
+    def may_explain(self, check: str) -> bool:
+        """Return whether a violation of this check may be put down to early retries."""
+        return self._has_retried and not self._has_other_cause and check not in _NEVER_EXCUSED
+
+    def _pending(self, name: NodeId) -> Mapping[int, PendingRequest]:
+        node = self._clients[name].node if name in self._clients else None
+        return node.asking if isinstance(node, Client) else {}
+
+    def _on_request(self, entry: SendEvent) -> None:
+        pending = self._pending(entry.node)
+        if pending and (request := pending.get(entry.message.command.sequence)):
+            self._has_retried |= request.retries > 0
 
     def _on_timer(self, entry: TimerEvent) -> None:
-        if entry.node in self._clients and entry.timer == CONNECT_TIMER:
-            self.were_possible = True
+        if (pending := self._pending(entry.node)) and entry.timer == RETRY_TIMER:
+            self._has_other_cause |= any(request.was_idle for request in pending.values())
+
+    def _on_drop(self, entry: DropEvent) -> None:
+        self._has_other_cause |= entry.reason == "loss"
+
+    def _on_fault(self, entry: TraceEvent) -> None:
+        is_down_from_start = isinstance(entry, STOPS) and not entry.time_us
+        self._has_other_cause |= not is_down_from_start
+
+
+def has_unasked_retries(scenario: Scenario) -> bool:
+    """Return whether clients retry early because of a routing that the user did not choose."""
+    return retries_early(scenario) and "client_routing" not in scenario.given_keys
 
 
 def without_early_retries(scenario: Scenario) -> Scenario:

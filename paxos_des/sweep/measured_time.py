@@ -42,13 +42,16 @@ def planned_points(
 def window_of(scenario: Scenario, settings: Settings) -> Window:
     if settings.warm_up_us is not None:
         return Window(settings.warm_up_us, settings.deadline_us)
-    if scenario.failed_at_us or scenario.horizon_jitter == "on":
+    # A window that starts at 0 s must not slide past a fault that stays there.
+    starts_with_fault = scenario.may_fail_nodes or any(not one.at_us for one in scenario.faults)
+    if scenario.failed_at_us or (scenario.horizon_jitter == "on" and not starts_with_fault):
         return SlidingWindow(scenario.failed_at_us, settings.deadline_us)
     return Window(0, settings.deadline_us)
 
 
 def _with_horizon_jitter(scenario: Scenario) -> Scenario:
-    if scenario.fault_jitter_us and scenario.given_keys.isdisjoint(("horizon", "horizon_jitter")):
+    is_shifted = scenario.fault_jitter_us and (scenario.failed_at_us or scenario.has_mid_run_faults)
+    if is_shifted and scenario.given_keys.isdisjoint(("horizon", "horizon_jitter")):
         return scenario.replace(horizon_jitter="on").with_given_keys(scenario.given_keys)
     return scenario
 

@@ -14,14 +14,13 @@ from paxos_des.names import did_you_mean, group_of
 from paxos_des.node.params import default_params
 from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.incomplete import incomplete_scenario, is_complete
+from paxos_des.scenario.node_params import check_params
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.support.text import warn_about_input
-from paxos_des.sweep.early_retries import (
-    without_early_retries,
-)
+from paxos_des.sweep.early_retries import without_early_retries
 
 DEFAULT = "steady"
 """The scenario that is swept if there is no other."""
@@ -96,13 +95,25 @@ def declared_params(protocols: Iterable[object]) -> set[str]:
     return names
 
 
+def check_own_params(levels: Iterable[Mapping[str, Any]]) -> None:
+    """Check the params that any one varied value sets together with their protocol."""
+    for changes in levels:
+        if "protocol" in changes and (of_params := _param_changes(changes)):
+            params = Scenario().parse(of_params, "")["params"]
+            check_params(params, _definition(changes["protocol"]).classes)
+
+
+def _param_changes(changes: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: changes[key] for key in changes if key.partition(".")[0] == "params"}
+
+
 def without_foreign_params(
     common: Scenario, changes: dict[str, Any], declared: set[str]
 ) -> dict[str, Any]:
     """Return changes that omit the params which only the other compared protocols declare."""
     if not declared:
         return changes
-    of_params = {key: changes[key] for key in changes if key.partition(".")[0] == "params"}
+    of_params = _param_changes(changes)
     params = common.parse(of_params, "").get("params", common.params)
     own = declared_params([changes.get("protocol", common.protocol)])
     foreign, known = declared - own, sorted(declared | own)

@@ -30,6 +30,7 @@ from paxos_des.errors import InputError
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import ARRIVAL_TIMER
 from paxos_des.node.runtime.commands import Command
+from paxos_des.node.runtime.messages import Request
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
@@ -37,8 +38,11 @@ from paxos_des.sim.events import (
     CompleteEvent,
     CrashEvent,
     InvokeEvent,
+    NemesisEvent,
+    SendEvent,
     TimerEvent,
 )
+from paxos_des.sim.network import Link
 from paxos_des.sweep.bursts import largest_burst, rate_between_bursts
 from paxos_des.sweep.client_downtime import (
     UNOBSERVED,
@@ -56,7 +60,7 @@ from paxos_des.sweep.outages import (
 )
 from paxos_des.sweep.overload import QUEUE_GROWS, does_queue_grow
 
-BLOCKED, RETRY_BIAS = "blocked_us", "retry_bias"
+BLOCKED, RETRY_BIAS, LEADER_NOT_ASKED = "blocked_us", "retry_bias", "leader_not_asked"
 FIRST_REQUESTS = 15
 """They show how long an answer takes before queues have grown."""
 ADVISED_REQUESTS, ADVISED_US = 10, 2_000_000
@@ -108,12 +112,16 @@ class ServiceMeter:
 
     def __init__(self, cluster: Cluster, window: Window, nodes: Nodes) -> None:
         self._window = window
+        self._nodes = nodes
+        self._network = cluster.network
+        self._links: dict[tuple[NodeId, NodeId], Link] = {}  # those that have had a fault
         self._scenario = cluster.scenario
         self._clients = {name: cluster.machines[name] for name in cluster.scenario.client_names}
         self._queued: dict[RequestId, int] = {}  # when each arrived
         self._crashed_us: dict[RequestId, int] = {}  # when a crash hit one of those
         self._lost: list[tuple[NodeId, Span]] = []  # how long each was queued before a crash
         self._sent: dict[RequestId, tuple[int, int]] = {}  # when each arrived, and was sent
+        self._last_asked: dict[RequestId, NodeId] = {}
         self._given_up: dict[RequestId, int] = {}  # when
         self._answered: list[MeasuredRequest] = []
         self._in_slots: list[MeasuredRequest] = []  # those of them whose answer names a slot
@@ -128,6 +136,8 @@ class ServiceMeter:
         cluster.trace.observe(TimerEvent, self._on_timer)
         cluster.trace.observe(CrashEvent, self._on_crash)
         cluster.trace.observe(InvokeEvent, self._on_invoke)
+        cluster.trace.observe(Request, self._on_request)
+        cluster.trace.observe(NemesisEvent, self._on_fault)
         cluster.trace.observe(CompleteEvent, self._on_complete)
 
     def requests(self, run: Run) -> list[MeasuredRequest]:
@@ -172,6 +182,7 @@ class ServiceMeter:
             QUEUE_GROWS: self._does_queue_grow(),
             UNOBSERVED: 0.0,
             BLOCKED: self._blocked_us(end_us),
+            LEADER_NOT_ASKED: self._is_leader_not_asked(),
         }
         if "burst_bias" in found and (found[QUEUE_GROWS] or found[ENDS_IN_OUTAGE]):
             found["burst_bias"] = 0.0  # no further burst would make up for the missing answers
@@ -393,12 +404,28 @@ class ServiceMeter:
         if self._scenario.client_retries == "off":
             return 0
         timeout_us = self._scenario.request_timeout_us
-        waits_us = end_us - np.array([sent_us for _, sent_us in self._sent.values()])
+        connected = set(filter(self._is_connected, self._clients))
+        sent_us = [at_us for (client, _), (_, at_us) in self._sent.items() if client in connected]
+        waits_us = end_us - np.array(sent_us)
         took_us = np.array([one.latency_us - one.client_wait_us for one in self._answered])
         # A client retries after one to two timeouts.
         if np.sum(waits_us > 2 * timeout_us) > np.sum(took_us > timeout_us):
             return 0
         return int(np.sum(waits_us > 2 * np.quantile(took_us, 0.25)))
+
+    def _is_connected(self, client: NodeId) -> bool:
+        """Return whether a client can exchange messages with a node that may serve it."""
+        servers = set(self._scenario.names_asked) - self._nodes.down
+        for server in servers & self._nodes.leaders or servers:
+            links = self._links.get((client, server)), self._links.get((server, client))
+            faults = [link.faults for link in links if link and link.faults]
+            if not any(fault.is_cut or fault.is_held or fault.lost_types for fault in faults):
+                return True
+        return False
+
+    def _is_leader_not_asked(self) -> bool:
+        asked = {self._last_asked.get(request) for request in self._sent}
+        return bool(asked and self._nodes.leaders) and asked <= self._nodes.down
 
     def _start_up_bias(self, difference: float, first_answer_us: int, end_us: int) -> float:
         from_us = self._window.warm_up_us
@@ -428,6 +455,14 @@ class ServiceMeter:
         name = request_id(entry.command)
         self._queued.pop(name, None)
         self._sent[name] = entry.time_us - self._queues.waited_us(entry), entry.time_us
+
+    def _on_fault(self, entry: NemesisEvent) -> None:
+        if entry.peer is not None:
+            self._links[entry.node, entry.peer] = self._network.link(entry.node, entry.peer)
+
+    def _on_request(self, entry: SendEvent) -> None:
+        if entry.node in self._clients:
+            self._last_asked[request_id(entry.message.command)] = entry.to[0]
 
     def _on_complete(self, entry: CompleteEvent) -> None:
         name = request_id(entry.command)

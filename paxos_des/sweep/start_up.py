@@ -1,7 +1,7 @@
 """Finds the requests that waited for the cluster to start, and the percentiles that they decide.
 
 A client's start-up lasts until its first write is answered, and then for as long as a backlog keeps
-its requests slow. If a fault ends before that response, the client may have waited for the repair
+its requests slow. If a fault begins or ends in that time, it may have caused the wait
 instead, so none of its requests are attributed to the start-up.
 """
 
@@ -15,14 +15,12 @@ from numpy.typing import NDArray
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
-from paxos_des.sim.events import CONTINUES, CompleteEvent, NemesisEvent, TraceEvent
-from paxos_des.sim.fault_kinds import RULES
+from paxos_des.sim.events import CONTINUES, STOPS, CompleteEvent, NemesisEvent, TraceEvent
 from paxos_des.sweep.service import MeasuredRequest, is_read
 
 START_UP_LATENCY = "start_up_latency_us"
 SLOWER = 1.2
 """A latency is clearly longer than another if it exceeds it by this factor."""
-_REPAIRS = {kind for kind, rule in RULES.items() if rule.ends}
 
 
 class StartUp:
@@ -31,11 +29,10 @@ class StartUp:
     def __init__(self, cluster: Cluster) -> None:
         self._first_read_us: dict[NodeId, int] = {}
         self._first_write_us: dict[NodeId, int] = {}
-        self._first_repair_us = inf
+        self._first_change_us = inf
         cluster.trace.observe(CompleteEvent, self._on_complete)
-        cluster.trace.observe(NemesisEvent, self._on_fault)
-        for kind in CONTINUES:
-            cluster.trace.observe(kind, self._on_repair)
+        for kind in (*STOPS, *CONTINUES, NemesisEvent):
+            cluster.trace.observe(kind, self._on_change)
 
     def latencies_us(
         self, measured: Sequence[MeasuredRequest], answered: Sequence[MeasuredRequest]
@@ -49,26 +46,29 @@ class StartUp:
         until_us, slow_us = {}, {}
         for client, served_us in (self._first_read_us | self._first_write_us).items():
             later = [one for one in by_client[client] if one.arrived_us >= served_us]
-            if later and served_us < self._first_repair_us:
+            if later:
                 second_half = later[len(later) // 2 :]
                 slow_us[client] = SLOWER * np.median([one.latency_us for one in second_half])
                 prompt = next(one for one in later if one.latency_us <= slow_us[client])
-                until_us[client] = prompt.arrived_us
+                if prompt.arrived_us + prompt.latency_us < self._first_change_us:
+                    until_us[client] = prompt.arrived_us
         early = [one for one in measured if one.arrived_us < until_us.get(one.client, 0)]
         delayed_us = [one.latency_us for one in early if one.latency_us > slow_us[one.client]]
         return np.array(delayed_us, dtype=np.int64)
+
+    def explains_backlog(self, at_us: int, answered: Sequence[MeasuredRequest]) -> bool:
+        """Return whether the start-up delayed most of the requests that were pending at a time."""
+        backlog = [one for one in answered if 0 < at_us - one.arrived_us <= one.latency_us]
+        return 2 * len(self.latencies_us(backlog, answered)) > len(backlog)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
         if entry.outcome == "ok":
             first_us = self._first_read_us if is_read(entry.command) else self._first_write_us
             first_us.setdefault(entry.command.client, entry.time_us)
 
-    def _on_fault(self, entry: NemesisEvent) -> None:
-        if entry.action in _REPAIRS or entry.detail in (0, ()):
-            self._on_repair(entry)
-
-    def _on_repair(self, entry: TraceEvent) -> None:
-        self._first_repair_us = min(self._first_repair_us, entry.time_us)
+    def _on_change(self, entry: TraceEvent) -> None:
+        if entry.time_us:
+            self._first_change_us = min(self._first_change_us, entry.time_us)
 
 
 def is_from_start_up(

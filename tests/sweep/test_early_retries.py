@@ -53,6 +53,36 @@ def test_a_run_that_fails_only_with_early_retries_is_measured_without_them(diagn
             assert rerun(table, index).digest == rerun(patient, index).digest
 
 
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"client_routing": "sticky"},
+        {"links": [{"from": "client-0", "to": "node-1", "drop": 1}]},
+        {"faults": [{"at": "10ms", "fail": "node-1"}]},
+        {"duplicate": 1},
+    ],
+    ids=str,
+)
+def test_a_violation_stands_if_it_may_have_another_cause(keys):
+    table = sweep({}, protocol=Counter, diagnose=False, **BRIEF, **keys)
+
+    assert "violated" in set(table["verdict"])
+    assert not table["early_retry_violation"].count()
+
+
+class Disagrees(Counter):
+    def reply(self, request, total):
+        self.learned(request.number, total)
+        super().reply(request, total)
+
+
+def test_early_retries_never_excuse_a_disagreement():
+    table = sweep({}, protocol=Disagrees, diagnose=False, **BRIEF)
+
+    assert "violated" in set(table["verdict"])
+    assert not table["early_retry_violation"].count()
+
+
 def test_a_protocol_that_deduplicates_keeps_its_early_retries():
     table = sweep({}, protocol=Counter, params={"deduplicates": True}, **BRIEF)
 

@@ -507,6 +507,14 @@ def test_a_param_applies_to_the_protocols_that_declare_it(step, varied):
     assert found[::step] == [{}, {"election": 2}, {"resend": 3}]
 
 
+def test_a_param_that_is_set_beside_the_wrong_protocol_is_reported():
+    levels = {"a": {"protocol": Resends}, "b": {"protocol": Elects, "params.resend": 4}}
+
+    points, (reason,) = points_of({"variant": levels}, STEADY)
+
+    assert (len(points), "resend" in reason) == (1, True)
+
+
 def test_a_param_that_no_protocol_declares_is_rejected():
     with pytest.raises(InputError, match="one of election, resend"):
         brief_sweep({"protocol": [Elects, Resends]}, params={"other": 2})

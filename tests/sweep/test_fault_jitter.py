@@ -99,6 +99,8 @@ def test_the_mean_outage_of_a_simpy_protocol():
         (ONE_FAILS | {"warm_up": "500ms"}, False, True),
         (SCRIPTED, True, True),
         (SCRIPTED | {"horizon": "4s"}, False, False),
+        (SCRIPTED | {"failed_leaders": 1, "failed_for": "500ms"}, False, True),
+        ({"faults": [{"at": "0s", "fail": "leader-0"}, *SCRIPTED["faults"]]}, False, True),
     ],
 )
 def test_only_default_times_move_and_rerun_agrees(keys, does_start_move, does_end_move, tmp_path):
@@ -111,6 +113,14 @@ def test_only_default_times_move_and_rerun_agrees(keys, does_start_move, does_en
         moved_us = list(times.loc[index] - times.loc[0])
         assert offset_us > 0
         assert moved_us == [offset_us * does_start_move, offset_us * does_end_move]
+
+
+def test_jitter_leaves_a_row_alone_whose_fault_does_not_move():
+    vary = {"failed_at": ["0s", "1s"], "fault_jitter": ["0s", "1s"]}
+
+    table = sweep(vary, failed_acceptors=1, failed_for="2s", **LIGHT)
+
+    assert (set(table["measured_from_us"][:6]), table["simulated_us"][:6].nunique()) == ({0}, 1)
 
 
 def test_a_sweep_resumes_only_with_the_same_jitter_and_horizon(tmp_path):

@@ -92,12 +92,13 @@ def test_a_wrong_function_is_named(arguments, says):
         answers(**arguments)
 
 
-def test_only_a_boolean_metric_gets_the_interval_of_a_proportion(tmp_path):
+def test_only_a_boolean_metric_gets_the_interval_of_a_proportion(tmp_path, caplog):
     metrics = {"one": lambda _: 1, "count": lambda run: min(run.seed, 1), "true": lambda _: True}
     keys = {"metrics": metrics, "replications": 5, "horizon": "50ms", "deadline": "10ms"}
 
     fresh, resumed = (sweep({"acceptors": [1, 3]}, out=tmp_path, **keys) for _ in range(2))
 
+    assert [said.partition(":")[0] for said in caplog.messages] == ["count, one"] * 2
     for table in (fresh, resumed, load_table(tmp_path / "table.parquet")):
         one, count, true = (summarize(table, name).iloc[0] for name in metrics)
         assert (one["low"], count["high"] > 1) == (1, True)

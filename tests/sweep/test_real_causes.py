@@ -107,6 +107,20 @@ def test_an_outage_is_not_blamed_on_the_start_up(fault):
     assert (point["latency_p99_us"] > 500_000, point["p99_from_start_up"]) == (True, 0)
 
 
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"at": "1ms", "fail": "primary"},
+        {"at": "0s", "latency": ["client-0", "leader-*"], "by": "30ms", "duration": "1s"},
+    ],
+    ids=str,
+)
+def test_an_early_fault_is_not_blamed_on_the_start_up(fault):
+    point = summarize(swept(faults=[fault], horizon="8s", diagnose=False)[0]).iloc[0]
+
+    assert (point["latency_p99_us"] > 30_000, point["p99_from_start_up"]) == (True, 0)
+
+
 def test_one_early_loss_among_many_is_not_the_start_up():
     latencies_us = np.array([*[3.0] * 989, *[2_000.0] * 11])
 
@@ -128,6 +142,38 @@ def test_throughput_is_marked_if_lost_requests_are_retried_after_the_horizon(pro
     assert (throughput < 48, remark) == (True, "run too short")
 
 
+@pytest.mark.parametrize(("timeout", "remark"), [("500ms", "run too short"), ("9s", "")])
+def test_throughput_is_marked_if_clients_have_yet_to_ask_a_new_leader(timeout, remark):
+    keys = {"heartbeat_interval": "200ms", "heartbeat_timeout": timeout, "diagnose": False}
+
+    assert throughput_and_remark(faults=[{"at": "1s", "fail": "primary"}], **keys)[1] == remark
+
+
+@pytest.mark.parametrize(("end", "remark"), [({}, ""), ({"duration": "1s"}, "run too short")])
+def test_retries_help_only_a_client_that_is_no_longer_cut_off(end, remark):
+    faults = [{"at": "1s", "cut": ["client-0", "leader-*"], **end}]
+
+    assert throughput_and_remark(clients=2, faults=faults, diagnose=False)[1] == remark
+
+
+class Boots(Node):
+    def on_request(self, request):
+        if self.now > 0.3:
+            self.reply(request)
+
+
+def test_a_surplus_from_the_initial_backlog_is_the_start_up():
+    throughput, remark = throughput_and_remark(protocol=Boots, warm_up="350ms", diagnose=False)
+
+    assert (throughput > 50, remark) == (True, "incl. start-up")
+
+
+def test_retries_do_not_help_a_partitioned_client():
+    faults = [{"at": "1s", "partition": [["client-0"], ["client-1", "node-*"]]}]
+
+    assert not throughput_and_remark(protocol=Server, clients=2, faults=faults, diagnose=False)[1]
+
+
 def test_prompt_retries_need_no_longer_run():
     found = throughput_and_remark(protocol=Server, drop=0.1, request_timeout="50ms")
 
@@ -143,6 +189,7 @@ def test_prompt_retries_need_no_longer_run():
         {"params": {"ignores_odd": True}},
         {"params": {"ignores_odd": True}, "request_timeout": "500ms", "diagnose": False},
         {"faults": [{"at": "2500ms", "fail": "node-*"}]},
+        {"faults": [{"at": "1s", "fail": "node-2"}], "params": {"hangs_at": 1}, "diagnose": False},
     ],
     ids=str,
 )

@@ -85,7 +85,7 @@ LOAD = frozenset(
 SETTINGS_MAX, SETTING_LETTERS_MAX = 8, 24
 BESIDE_LETTERS = 34
 _DECISION_TITLES = {DECIDED: "runs that decide", FIRST_DECISION: "mean time to the\nfirst decision"}
-_MARKS = {"↕": "too few runs or answers for a bound", "△": "clients still waited at the end"}
+_MARKS = {"↕": "too few runs or answers for a bound", "△": "a lower bound"}
 
 
 def plot_service(
@@ -351,7 +351,7 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
 
 def _remarks_on_load(table: pd.DataFrame, varied: Sequence[str]) -> Iterator[str]:
     if measured_numbers(table, NO_CLIENT).any():
-        yield "Where no client was up for a time, △ is a lower bound, and latencies omit that time."
+        yield "Where no client was up for a time, latencies omit that time."
     growing = measured_numbers(table, QUEUE_GROWS).groupby(
         [table[key] for key in varied], observed=True
     )
