@@ -6,6 +6,7 @@ But any rare bug may vanish in a different run, so a violation stands if it can 
 """
 
 from collections.abc import Mapping
+from math import inf
 from typing import Any
 
 from paxos_des.checks.voting import VOTING_CHECKS
@@ -35,10 +36,9 @@ class EarlyRetries:
 
     def __init__(self, cluster: Cluster) -> None:
         scenario, trace = cluster.scenario, cluster.trace
-        self._has_retried = False
-        self._has_other_cause = any(
-            (scenario.duplicate, *(rule.duplicate for rule in scenario.links))
-        )
+        duplicates = any((scenario.duplicate, *(rule.duplicate for rule in scenario.links)))
+        self._first_retry_us = inf
+        self._other_cause_us = 0 if duplicates else inf
         self._clients = {name: cluster.machines[name] for name in scenario.client_names}
         if has_unasked_retries(scenario):
             trace.observe(Request, self._on_request)
@@ -47,9 +47,10 @@ class EarlyRetries:
             for kind in (*STOPS, *CONTINUES, NemesisEvent):
                 trace.observe(kind, self._on_fault)
 
-    def may_explain(self, check: str) -> bool:
-        """Return whether a violation of this check may be put down to early retries."""
-        return self._has_retried and not self._has_other_cause and check not in _NEVER_EXCUSED
+    def may_explain(self, check: str, time_us: int) -> bool:
+        """Return whether a violation at this time may be put down to early retries."""
+        is_only_cause = self._first_retry_us <= time_us < self._other_cause_us
+        return is_only_cause and check not in _NEVER_EXCUSED
 
     def _pending(self, name: NodeId) -> Mapping[int, PendingRequest]:
         node = self._clients[name].node if name in self._clients else None
@@ -57,19 +58,22 @@ class EarlyRetries:
 
     def _on_request(self, entry: SendEvent) -> None:
         pending = self._pending(entry.node)
-        if pending and (request := pending.get(entry.message.command.sequence)):
-            self._has_retried |= request.retries > 0
+        if pending and (request := pending.get(entry.message.command.sequence)) and request.retries:
+            self._first_retry_us = min(self._first_retry_us, entry.time_us)
 
     def _on_timer(self, entry: TimerEvent) -> None:
-        if (pending := self._pending(entry.node)) and entry.timer == RETRY_TIMER:
-            self._has_other_cause |= any(request.was_idle for request in pending.values())
+        pending = self._pending(entry.node).values()
+        if pending and entry.timer == RETRY_TIMER and any(request.was_idle for request in pending):
+            self._on_fault(entry)
 
     def _on_drop(self, entry: DropEvent) -> None:
-        self._has_other_cause |= entry.reason == "loss"
+        if entry.reason == "loss":
+            self._on_fault(entry)
 
     def _on_fault(self, entry: TraceEvent) -> None:
         is_down_from_start = isinstance(entry, STOPS) and not entry.time_us
-        self._has_other_cause |= not is_down_from_start
+        if not is_down_from_start:
+            self._other_cause_us = min(self._other_cause_us, entry.time_us)
 
 
 def has_unasked_retries(scenario: Scenario) -> bool:

@@ -9,7 +9,7 @@ from typing import ClassVar
 import pytest
 from shell import in_process
 
-from paxos_des import Node, Request
+from paxos_des import Node, Request, simulate
 from paxos_des.sweep import rerun, sweep
 
 BRIEF = {"horizon": "900ms", "deadline": "500ms", "replications": 6}
@@ -68,6 +68,22 @@ def test_a_violation_stands_if_it_may_have_another_cause(keys):
 
     assert "violated" in set(table["verdict"])
     assert not table["early_retry_violation"].count()
+
+
+def test_a_fault_after_the_violation_is_not_another_cause():
+    faults = [{"at": "800ms", "fail": "node-1"}]
+
+    with pytest.warns(UserWarning, match="without early client retries"):
+        table = sweep({}, protocol=Counter, diagnose=False, faults=faults, **BRIEF)
+
+    assert set(table["verdict"]) == {"ok"}
+
+
+@pytest.mark.filterwarnings("error:client_routing has no effect")
+def test_sticky_routing_has_an_effect_even_with_one_node():
+    keys = {"protocol": Counter, "nodes": 1, "client_routing": "sticky", "horizon": "900ms"}
+
+    assert "violated" in {simulate("steady", seed=seed, **keys).verdict for seed in range(6)}
 
 
 class Disagrees(Counter):
