@@ -91,17 +91,25 @@ def first_found(folder="found"):
 
 @pytest.mark.usefixtures("_without_shrinking")
 def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
-    _, printed, told = in_process("fuzz", *DUEL, "--seeds", "3:200", *ONE, "--out", "found")
+    for first in range(3, 4_000, 200):
+        options = "--seeds", f"{first}:{first + 200}", *ONE, "--out", str(first)
+        _, printed, told = in_process("fuzz", *DUEL, *options)
+        found = first_found(str(first))
+        seed = found.found["seed"]
+        if in_process("run", *DUEL, "--seed", str(seed))[0] == 0:
+            break
+    else:
+        pytest.fail("every seed also fails without the search")
 
-    assert in_process("run", *DUEL, "--seed", "5")[0] == 0
-    assert "seed 5: agreement is violated" in told
+    assert f"seed {seed}: agreement is violated" in told
     assert "\nunshrunk   paxos-des run " in printed
-    assert (told + printed).count("--seed 5") == 1
-    assert_repeats(command_after("unshrunk", printed), first_found())
+    assert (told + printed).count(f"--seed {seed}") == 1
+    assert_repeats(command_after("unshrunk", printed), found)
 
 
 @pytest.mark.usefixtures("_without_shrinking")
 def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
+    """This pins the search: its seed 0 is the same run as that of `random-delays`."""
     for strategy in ("random-delays", "coverage-guided"):
         arguments = (*DUEL, "--set", "drop=0.1", "--set", "duplicate=0.1", "--strategy", strategy)
         _, printed, _ = in_process("fuzz", *arguments, "--seeds", "0:1")
