@@ -423,8 +423,9 @@ def test_after_the_advice_to_declare_nodes_needed_a_saved_stall_is_called_obsole
         assert found.with_words("--seeds", "1", "--out", "found").code == 1
     else:
         [(_, saving)] = found.with_words("--seeds", "10").printed_commands()
-        assert saving.with_words("--no-shrink").code == 1
-    [file] = map(str, Path("found").glob("liveness-*.json"))
+        assert saving.code == 0
+    [file] = map(str, Path("found").glob("*.json"))
+    assert Command(("replay", file)).code == 1
 
     replayed = Command(("replay", file, "--protocol", "meant.py:Waits"))
 
