@@ -56,11 +56,6 @@ class StartUp:
         delayed_us = [one.latency_us for one in early if one.latency_us > slow_us[one.client]]
         return np.array(delayed_us, dtype=np.int64)
 
-    def explains_backlog(self, at_us: int, answered: Sequence[MeasuredRequest]) -> bool:
-        """Return whether the start-up delayed most of the requests that were pending at a time."""
-        backlog = [one for one in answered if 0 < at_us - one.arrived_us <= one.latency_us]
-        return 2 * len(self.latencies_us(backlog, answered)) > len(backlog)
-
     def _on_complete(self, entry: CompleteEvent) -> None:
         if entry.outcome == "ok":
             first_us = self._first_read_us if is_read(entry.command) else self._first_write_us

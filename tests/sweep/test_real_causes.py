@@ -156,18 +156,6 @@ def test_retries_help_only_a_client_that_is_no_longer_cut_off(end, remark):
     assert throughput_and_remark(clients=2, faults=faults, diagnose=False)[1] == remark
 
 
-class Boots(Node):
-    def on_request(self, request):
-        if self.now > 0.3:
-            self.reply(request)
-
-
-def test_a_surplus_from_the_initial_backlog_is_the_start_up():
-    throughput, remark = throughput_and_remark(protocol=Boots, warm_up="350ms", diagnose=False)
-
-    assert (throughput > 50, remark) == (True, "incl. start-up")
-
-
 def test_retries_do_not_help_a_partitioned_client():
     faults = [{"at": "1s", "partition": [["client-0"], ["client-1", "node-*"]]}]
 
