@@ -268,7 +268,7 @@ def _add_legend(
     handle_length = 4 if len(keys) > 1 else 2  # in font sizes; a line style needs more room
     across = 1 if is_beside else max(room // (max(map(len, labels)) + 3 + 2 * handle_length), 1)
     rows = ceil(len(labels) / across)
-    looks = [{"linestyle": "none"} | look for look in line_looks(lines)]
+    looks: list[dict[str, Any]] = [{"linestyle": "none"} | look for look in line_looks(lines)]
     figure.legend(
         [Line2D([], [], **looks[number]) for number in numbers],
         [f" {as_typed(one)}" for one in labels],  # Matplotlib hides what starts with "_"
