@@ -6,7 +6,7 @@ import gc
 import sys
 from collections.abc import Iterator
 from functools import cache, lru_cache
-from types import CodeType, FrameType
+from types import CellType, CodeType, FrameType
 from typing import Any
 
 _NO_FALL_THROUGH = frozenset((
@@ -14,6 +14,7 @@ _NO_FALL_THROUGH = frozenset((
     "RAISE_VARARGS", "RERAISE",
 ))  # fmt: skip
 _READ_ALL_VARIABLES = frozenset(("locals", "vars", "dir", "eval", "exec", "f_locals"))
+_USE_A_VARIABLE = frozenset((*dis.haslocal, *dis.hasfree))
 _HAS_UNBOXED_INDICES = sys.version_info >= (3, 15)
 _UNBOXED = 0b11
 """The low bits of a stack slot that holds an integer instead of a pointer."""
@@ -33,8 +34,18 @@ def suspended_state(steps: object, frame: FrameType) -> tuple[Any, dict[str, Any
         # Variables come before the stack. One that a debugger has added is not among them.
         if name in code.co_varnames and name not in cells:
             del rest[list(map(id, rest)).index(id(value))]
+    # A cell that no closure shares is an ordinary variable, which is in `live` if it matters.
+    for at in [at for at, one in enumerate(rest) if type(one) is CellType][: len(cells)]:
+        if _count_other_references(rest, at) == 1:
+            rest[at] = None
     indices = _unboxed_indices(steps, code) if _HAS_UNBOXED_INDICES else ()
     return (frame.f_lasti, indices), live, [one for one in rest if one is not code]
+
+
+def _count_other_references(objects: list[Any], at: int) -> int:
+    """Count the references to an item, apart from the list's own."""
+    unshared = [object()]  # what `getrefcount` itself adds depends on the version of Python
+    return sys.getrefcount(objects[at]) - sys.getrefcount(unshared[0])
 
 
 @lru_cache(maxsize=4096)
@@ -43,7 +54,7 @@ def _dead_variables(code: CodeType, offset: int) -> frozenset[str]:
         return frozenset()
     bytecode = dis.Bytecode(code)
     first = 1 if "__class__" in code.co_freevars else 0  # `super()` reads the first argument
-    names = set(code.co_varnames[first:]).difference(code.co_cellvars, code.co_freevars)
+    names = {*code.co_varnames, *code.co_cellvars} - {*code.co_varnames[:first], *code.co_freevars}
     return frozenset(name for name in names if not _may_be_read(bytecode, offset, name))
 
 
@@ -59,8 +70,9 @@ def _may_be_read(bytecode: Any, offset: int, name: str) -> bool:  # noqa: ANN401
         step = steps[at]
         todo += [places[one.target] for one in handlers if one.start <= step.offset < one.end]
         names = step.argval if type(step.argval) is tuple else (step.argval,)
-        if step.opcode in dis.haslocal and name in names:  # `STORE_FAST_LOAD_FAST` has two
-            if not step.opname.startswith("_".join(["STORE_FAST"] * (names.index(name) + 1))):
+        if step.opcode in _USE_A_VARIABLE and name in names:  # `STORE_FAST_LOAD_FAST` has two
+            store = "_".join(["STORE_FAST"] * (names.index(name) + 1))
+            if not step.opname.startswith((store, "STORE_DEREF")):
                 return True
             continue
         if step.opcode in dis.hasjrel:

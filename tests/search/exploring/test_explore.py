@@ -379,3 +379,8 @@ def test_a_node_that_cannot_be_compared_is_refused_with_its_line(use):
 
     with pytest.raises(InputError, match=r"^cannot explore .*\(test_explore.py, line \d+"):
         explore(pair_of(Odd))
+
+
+def test_ordered_links_are_refused_because_the_reductions_assume_any_loss():
+    with pytest.raises(InputError, match="transport = 'ordered'"):
+        explore(SMALL.replace(transport="ordered"))

@@ -173,7 +173,7 @@ def test_the_style_does_not_change_the_states(scope):
     found = [explore(synod(*style, size), **scope) for style in styles]
 
     assert {(one.verdict, one.states) for one in found} == {
-        ("ok", found[0].states if scope else 1378)
+        ("ok", found[0].states if scope else 1097)
     }
 
 
