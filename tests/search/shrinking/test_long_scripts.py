@@ -10,7 +10,6 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.shrinking.pass_order import FEW
 from paxos_des.search.shrinking.shrink import shrink
 
-pytestmark = pytest.mark.quality
 CLUSTER = {
     "acceptors": 3, "leaders": 2, "clients": 2, "requests": 0, "state_machine": "kv",
     "phase1": "stable", "heartbeat_interval": "10ms", "heartbeat_timeout": "uniform 25ms 40ms",
@@ -52,7 +51,9 @@ def first_failure(bug, check):
 @pytest.mark.parametrize(
     ("bug", "check", "events_max"),
     [
-        ("counts-votes-across-ballots", "learned-voted", 100_000),
+        pytest.param(
+            "counts-votes-across-ballots", "learned-voted", 100_000, marks=pytest.mark.quality
+        ),
         ("recovered-value-not-proposed", "liveness", 200_000),
     ],
 )
