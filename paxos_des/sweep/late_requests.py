@@ -40,6 +40,7 @@ from paxos_des.sweep.client_downtime import (
 from paxos_des.sweep.leader_churn import CHURN
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point
+from paxos_des.sweep.quorum_time import WITHOUT_QUORUM
 from paxos_des.sweep.sweep_hooks import Keys, Row, SweepHooks
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT, Trial
 
@@ -216,7 +217,7 @@ def _blame_hidden_recovery(points: Sequence[LatePoint]) -> str | None:
                     f"{where(late.point)}answers resume earlier if clients ask again sooner "
                     f"({set_keys(keys, late.point)} to shorten the longest "
                     f"stall in {_seeds(before)} from {rounded_time(old_us)} to "
-                    f"{rounded_time(new_us)}{_lost_verdicts(before, after)})"
+                    f"{rounded_time(new_us)}{_caveats(before, after)})"
                     f"{likewise(len(suspects) - rank - 1)}"
                 )
     return None
@@ -337,14 +338,16 @@ def _clusters_share(row: Row) -> float:
 def _gain(before: Sequence[Row], after: Sequence[Row]) -> str:
     old, new = (percent(1 - _late_share(rows)) for rows in (before, after))
     gain = f"to raise the availability of {_seeds(before)} from {old}% to {new}%"
-    return gain + _lost_verdicts(before, after)
+    return gain + _caveats(before, after)
 
 
-def _lost_verdicts(before: Sequence[Row], after: Sequence[Row]) -> str:
-    """Return the end of an advice with which checks can no longer judge some runs."""
+def _caveats(before: Sequence[Row], after: Sequence[Row]) -> str:
+    """Return the end of an advice whose gain may be error replies, or that loses verdicts."""
+    has_doubtful_replies = any(row[WITHOUT_QUORUM] > 0 for row in before)
+    doubt = ", counting replies that may be errors" if has_doubtful_replies else ""
     pairs = zip(before, after, strict=True)
     lost = [new for old, new in pairs if new["verdict"] == "unknown" != old["verdict"]]
-    return f", but the verdict of {_seeds(lost)} is then unknown" if lost else ""
+    return doubt + (f", but the verdict of {_seeds(lost)} is then unknown" if lost else "")
 
 
 def _seeds(rows: Sequence[Row]) -> str:

@@ -60,6 +60,14 @@ def test_quorum_up_depends_only_on_which_nodes_are_up(protocol, is_hung, seed):
     assert ("nodes_needed)" in said) == (not has_quorum and not is_hung)
 
 
+@pytest.mark.parametrize("protocol", [Server, NeedsOne])
+def test_advice_says_if_its_gain_may_be_error_replies(protocol):
+    _, said = swept(protocol=protocol, failed_nodes=2, drop=0.2)
+
+    assert "set request_timeout=50ms to raise" in said
+    assert ("replies that may be errors" in said) == (protocol is Server)
+
+
 def test_a_cluster_that_answers_without_a_quorum_is_in_no_outage():
     table, _ = swept(protocol=Server, failed_nodes=2, delay="30ms")
 
