@@ -1,6 +1,6 @@
 """With several projects in one process, a verdict is about the named code, or we say otherwise."""
 
-import importlib
+import importlib.util
 import json
 import runpy
 import sys
@@ -85,6 +85,50 @@ def test_no_project_silently_gets_the_verdict_of_another(layout, seed):
             assert got == expected or "its own process" in got
     if not reference:
         assert outcome(write_project("incomplete", None, layout)) not in CODES
+
+
+def class_imported_by_script(folder, *, name, clears):
+    """Import a student's class as a grading script would, with or without Python's own `import`."""
+    sys.path.insert(0, str(Path(folder).resolve()))
+    for known in ("solo", "cord") * clears:
+        sys.modules.pop(known, None)
+    if name == "solo":
+        return importlib.import_module(name).Member
+    spec = importlib.util.spec_from_file_location(name, Path(folder, "solo.py").resolve())
+    module = sys.modules[name] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    sys.path.pop(0)
+    return module.Member
+
+
+@pytest.mark.parametrize("seed", range(sized(ci=3, full=30)))
+@pytest.mark.parametrize("name", ["solo", "solo_{}"])
+@pytest.mark.parametrize("clears", [False, True])
+@pytest.mark.parametrize("imports_all_first", [False, True])
+def test_a_class_that_the_user_imports_gets_its_verdict_or_a_warning(
+    name, clears, imports_all_first, seed
+):
+    expected = Random(seed).sample([*CODES] * 2, 4)  # noqa: S311
+    folders = [f"student{number}" for number in range(4)]
+    for folder, verdict in zip(folders, expected, strict=True):
+        file = write_project(folder, verdict)
+        # Python cannot pickle a class whose module has been replaced.
+        write(file, Path(file).read_text().replace("pickle.dumps(Note())", "0"))
+    classes = (
+        class_imported_by_script(one, name=name.format(one), clears=clears) for one in folders
+    )
+    if imports_all_first:
+        classes = list(classes)
+
+    for kind, folder, verdict in zip(classes, folders, expected, strict=True):
+        in_their_test = compile(
+            "simulate(Scenario(protocol=kind, requests=1))",
+            str(Path(folder, "test_solo.py").resolve()),
+            "eval",
+        )
+        with warnings.catch_warnings(record=True, action="always") as caught:
+            got = eval(in_their_test, globals() | {"kind": kind}).verdict  # noqa: S307
+        assert bool(caught) == (got != verdict), [str(one.message) for one in caught]
 
 
 def test_a_shadowed_helper_still_runs_but_fails_strict_mode():
