@@ -197,8 +197,8 @@ PROTOCOL = Option(
     metavar="NAME",
     shell_complete=complete(MUTANTS, files=False),
     help="Run this protocol: multi-paxos, a built-in bug, or your own as file.py, "
-    "file.py:Class or package.module:Class. To name the groups of nodes yourself, write "
-    "front=file.py:Front,cache=file.py:Cache.",
+    "file.py:NAME or package.module:NAME, where NAME is a class or a dict of classes by group. "
+    "You can also list the groups: front=file.py:Front,cache=file.py:Cache.",
 )
 SETTINGS = Option(
     ["--set", "settings"],

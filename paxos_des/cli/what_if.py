@@ -87,8 +87,8 @@ class WhatIf:
         code = {} if self.protocol is None else dict[str, object](protocol=self.protocol)
         code |= {key: one for key, one in map(parse_setting, self.settings) if key in CODE_KEYS}
         if "protocol" in code:
-            code["protocol"] = name = protocol_name(code["protocol"], "--protocol")
-            protocol_named(name)  # so that an error is not blamed on the file
+            name = protocol_name(code["protocol"], "--protocol")
+            code["protocol"] = protocol_named(name).name  # now, so no error blames the file
         return load_failure(file, trust=trust or "protocol" in code, code=code)
 
     def apply(self, failure: Failure) -> tuple[Failure, Notes, Sequence[int]]:

@@ -155,7 +155,9 @@ class PaxosSettings(ProtocolSettings):
     """The keys that a scenario has if its protocol is Multi-Paxos or a variant."""
 
     acceptors: Annotated[int, Meta(ge=1, le=1000)] = 5
-    """Number of acceptors."""
+    """Number of acceptors. For a custom protocol, it [sets `nodes`](nodes.md#several-kinds-of-node)
+    instead, which defaults to 3.
+    """
     leaders: Annotated[int, Meta(ge=1, le=100)] = 2
     """Number of leaders. Each is a proposer and a learner. The one that proposes is the *primary*.
     """

@@ -2,7 +2,8 @@
 
 A file name is enough if the file defines only one node class, one subclass each of `Acceptor` and
 `Leader`, or the roles of one protocol, which become its groups. A base class is not counted if it
-is abstract, has no handlers, or has a name starting with `_`.
+is abstract, has no handlers, or has a name starting with `_`. Nor is a base of all the roles,
+unless it gives the checks something to judge.
 """
 
 import re
@@ -21,6 +22,7 @@ from paxos_des.support.shell_words import quote_word, with_slashes
 
 _SUPPORTING_ROLES = frozenset(("Acceptor", "Learner", "Follower", "Backup", "Participant"))
 """A class with one of these names is not a protocol on its own."""
+_WORD = "[A-Z][a-z]+"
 
 
 def protocol_name(found: object, where: str) -> str:
@@ -49,11 +51,14 @@ def _protocol_in_file(file: str, where: str) -> str:
     if None not in by_role and len(by_role) == len(classes):
         return ",".join(sorted(f"{role}={file}:{name}" for role, name in by_role.items()))
     advice = f"name one, as in {file}:{first}"
-    groups = _groups_of(classes) if None in by_role else by_role
-    if len(groups) > 1:
-        together = ",".join(f"{group}={file}:{name}" for group, name in groups.items())
-        is_whole = by_role.keys() == {None} and len(class_names(together)) == len(classes)
-        if is_whole and _are_roles(classes):
+    roles = _roles_of(classes)
+    groups = {_group_name(role): name for role, name in roles.items()}
+    if len(chosen := groups if None in by_role else by_role) > 1:
+        together = ",".join(f"{group}={file}:{name}" for group, name in chosen.items())
+        is_whole = by_role.keys() == {None} and len(class_names(together)) == len(roles)
+        kinds = {role: classes[name] for role, name in roles.items()}
+        bases = [kind for kind in classes.values() if kind not in kinds.values()]
+        if is_whole and _are_roles(kinds) and all(_only_helps(base, kinds) for base in bases):
             return together
         option = f"--protocol {quote_word(together)}"
         advice = f"for a group of nodes of each kind, use {option} (or {advice})"
@@ -66,7 +71,7 @@ def _are_roles(classes: dict[str, type[Node]]) -> bool:
     alternatives would give false violations, so any doubt counts against them.
     """
     for name, other in permutations(classes, 2):
-        words = re.findall("[A-Z][a-z]+", name)
+        words = re.findall(_WORD, name)
         if any(word in other for word in (name, *words)):  # as in Acceptor and BuggyAcceptor
             return False
     if sum(kind.on_request is not Node.on_request for kind in classes.values()) > 1:
@@ -88,15 +93,34 @@ def _has_outcome(kind: type[Node]) -> bool:
     return has_checks or serves_requests(kind) or calls(kind, "learned")
 
 
-def _groups_of(classes: dict[str, type[Node]]) -> dict[str | None, str]:
-    """Return the classes that no other one extends, each by a name for its group."""
+def _only_helps(base: type[Node], roles: dict[str, type[Node]]) -> bool:
+    """Return whether a class holds code that all roles share, and is no protocol by itself."""
+    return all(issubclass(kind, base) for kind in roles.values()) and not _has_outcome(base)
+
+
+def _roles_of(classes: dict[str, type[Node]]) -> dict[str, str]:
+    """Return the names of the classes that no other one extends, by role.
+
+    The words that all names share are no part of a role: `PaxosLeader` and `PaxosAcceptor` have the
+    roles `Leader` and `Acceptor`. Since `StrictVoter` and `LaxVoter` are probably alternatives,
+    this applies only to the word `Node`, or if it reveals a supporting role.
+    """
     bases = {base for kind in classes.values() for base in kind.__mro__[1:]}
-    groups: dict[str | None, str] = {}
-    for name, kind in classes.items():
-        if kind not in bases:
-            group = name.lower().strip("_")
-            groups["own_client" if group == "client" else group] = name  # that name is taken
-    return groups
+    words = {name: re.split("(?=[A-Z])", name) for name in classes if classes[name] not in bases}
+    in_all = set.intersection(*map(set, words.values()))
+    shared = {word for word in in_all if re.fullmatch(_WORD, word)}
+    roles = {}
+    for name, parts in words.items():
+        roles["".join(word for word in parts if word not in shared)] = name
+    is_clear = shared == {"Node"} or not _SUPPORTING_ROLES.isdisjoint(roles)
+    if is_clear and "" not in roles and len(roles) == len(words):
+        return roles
+    return {name: name for name in words}
+
+
+def _group_name(role: str) -> str:
+    group = role.lower().strip("_")
+    return "own_client" if group == "client" else group  # that name is taken
 
 
 def _node_classes(module: ModuleType) -> dict[str, type[Node]]:

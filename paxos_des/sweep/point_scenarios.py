@@ -6,67 +6,24 @@ the protocols that declare it. A `client_routing` that the user chose is kept.
 """
 
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from typing import Any
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean, group_of
 from paxos_des.node.params import default_params
+from paxos_des.scenario.acceptor_counts import ACCEPTOR_KEYS, acceptor_group, acceptors_of
 from paxos_des.scenario.groups import DEFAULT_NODES
-from paxos_des.scenario.incomplete import incomplete_scenario, is_complete
+from paxos_des.scenario.incomplete import is_complete
 from paxos_des.scenario.node_params import check_params
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
-from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.text import warn_about_input
 from paxos_des.sweep.early_retries import without_early_retries
 
 DEFAULT = "steady"
 """The scenario that is swept if there is no other."""
-ACCEPTOR_KEYS = {"acceptors": "nodes", "failed_acceptors": "failed_nodes"}
-"""The Paxos keys that a sweep translates for a custom protocol."""
-
-
-def with_own_counts(
-    keys: Mapping[str, Any], scenario: object, vary: object, protocol: object = None
-) -> dict[str, Any]:
-    """Translate the acceptor counts that are set for all points of a single custom protocol."""
-    found = dict(keys)
-    if ACCEPTOR_KEYS.keys().isdisjoint(keys) or not isinstance(vary, Mapping) or "protocol" in vary:
-        return found
-    protocol = keys.get("protocol") or protocol
-    base = Scenario()
-    with suppress(ScenarioError):  # `common_scenario` reports it
-        base = incomplete_scenario(scenario, protocol, {})
-    definition = _definition(protocol or base.protocol)
-    for key, own in ACCEPTOR_KEYS.items():
-        if key not in keys or not definition.kinds:
-            continue
-        group, count = acceptors_of(definition, key), found.pop(key)
-        Scenario().parse({key: count}, "")
-        inner = f"{own}.{group}"
-        given = keys.get(inner, keys.get(own, count))
-        given = given.get(group, count) if isinstance(given, Mapping) else given
-        if given != count or own in vary or inner in vary:
-            message = f"sweep: expected {key} or {own}, got both with different counts"
-            raise ScenarioError(message)
-        if key in vary:
-            continue
-        found[own if len(definition.kinds) == 1 else inner] = count
-        if key == "acceptors":
-            for name, size in _sizes(base, definition, count).items():
-                if "nodes" not in found:
-                    found.setdefault(f"nodes.{name}", size)
-    return found
-
-
-def _sizes(common: Scenario, protocol: ProtocolDefinition, acceptors: int) -> dict[str, int]:
-    """Return a protocol's `nodes` with this many acceptors, and warn if that overrides a choice."""
-    group, given = acceptors_of(protocol, "acceptors"), dict(common.nodes.groups)
-    if "nodes" in common.given_keys and given.get(group, acceptors) != acceptors:
-        warn_about_input(f"acceptors overrides nodes, which has {pluralize(given[group], group)}")
-    return _given_sizes(common, protocol) | {group: acceptors}
 
 
 def _given_sizes(common: Scenario, protocol: ProtocolDefinition) -> dict[str, int]:
@@ -144,25 +101,26 @@ def scenario_of_point(common: Scenario, changes: Mapping[str, Any]) -> Scenario:
 
 
 def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
-    """Apply changes, translating the acceptor counts for a custom protocol."""
+    """Apply changes. A custom protocol also gets the acceptor counts that all points share."""
     protocol = _definition(changes["protocol"]) if "protocol" in changes else common.definition
     if not protocol.kinds:
         return _completed(common, changes)
     if "failed_acceptors" in common.fields:
         changes = _shared_counts(common, protocol, changes) | changes
-    failed = changes.pop("failed_acceptors", 0)
-    if "acceptors" in changes:
-        changes = _resized(common, protocol, changes)
-    if "protocol" in changes and _sized_groups(common, protocol, changes):
-        changes = {
-            "nodes": _given_sizes(common, protocol)
-        } | changes  # it may name only some groups
+    if "acceptors" in changes and _keeps_own_size(common, protocol, changes):
+        del changes["acceptors"]
+    # As in Paxos, `failed_acceptors` adds to `failed_nodes`, but replaces its own earlier value.
+    is_replaced = common.definition.kinds and "failed_acceptors" in common.given_keys
+    failed = 0 if is_replaced else changes.pop("failed_acceptors", 0)
+    is_resized = "acceptors" in changes
+    if "protocol" in changes and not is_resized and _sized_groups(common, protocol, changes):
+        changes = {"nodes": _given_sizes(common, protocol)} | changes  # it may name only some
     scenario = _completed(common, changes)
     if not failed:
         return scenario
     counts = {group_of(names[0]): count for names, count in scenario.failed_groups}
-    group = acceptors_of(protocol, "failed_acceptors")
-    counts[group] = max(failed, counts.get(group, 0))  # as in Paxos
+    group = acceptors_of(protocol.kinds, "failed_acceptors")
+    counts[group] = max(failed, counts.get(group, 0))
     return scenario.replace(failed_nodes=counts)
 
 
@@ -176,23 +134,21 @@ def _completed(common: Scenario, changes: dict[str, Any]) -> Scenario:
     return common.with_users_keys(("", changes))
 
 
-def _resized(
-    common: Scenario, protocol: ProtocolDefinition, changes: dict[str, Any]
-) -> dict[str, Any]:
-    """Return changes that have `nodes` instead of `acceptors`."""
-    group, others = acceptors_of(protocol, "acceptors"), dict(changes)
-    count = others.pop("acceptors")
-    if "nodes" in others or f"nodes.{group}" in others:
+def _keeps_own_size(
+    common: Scenario, protocol: ProtocolDefinition, changes: Mapping[str, Any]
+) -> bool:
+    """Return whether `nodes` has sized a compared protocol, so that `acceptors` does not."""
+    group = acceptors_of(protocol.kinds, "acceptors")
+    if "nodes" in changes or f"nodes.{group}" in changes:
         message = "acceptors and nodes both change the size of a custom protocol"
         raise ScenarioError(message)
     given = dict(common.nodes.groups)
-    if "protocol" in others and "nodes" in common.given_keys and given.keys() == {group}:
-        if given[group] != count:
-            warn_about_input(
-                f"acceptors does not resize a custom protocol with nodes={given[group]}"
-            )
-        return others
-    return {"nodes": _sizes(common, protocol, count)} | others
+    is_translated = common.definition.kinds and "acceptors" in common.given_keys
+    has_own_size = "nodes" in common.given_keys and given.keys() == {group} and not is_translated
+    is_kept = "protocol" in changes and has_own_size
+    if is_kept and given[group] != changes["acceptors"]:
+        warn_about_input(f"acceptors does not resize a custom protocol with nodes={given[group]}")
+    return is_kept
 
 
 def _shared_counts(
@@ -207,7 +163,7 @@ def _shared_counts(
     if "failed_acceptors" in given and "failed_nodes" not in given:
         counts["failed_acceptors"] = common.failed_acceptors
     sized = _sized_groups(common, protocol, changes)
-    if len(protocol.kinds) > 1 and "acceptor" not in protocol.kinds:
+    if (group := acceptor_group(protocol.kinds)) is None:
         if "acceptors" in given and not sized:
             counts["acceptors"] = common.acceptors
         for key, count in counts.items():
@@ -215,7 +171,7 @@ def _shared_counts(
                 groups = ", ".join(protocol.kinds)
                 warn_about_input(f"{key} applies to none of {groups} (set {ACCEPTOR_KEYS[key]})")
         return {}
-    if "acceptors" in given and acceptors_of(protocol, "acceptors") not in sized:
+    if "acceptors" in given and group not in sized:
         counts["acceptors"] = common.acceptors
     return counts
 
@@ -230,17 +186,3 @@ def _sized_groups(
         for group in protocol.kinds
         if group in given or "nodes" in changes or f"nodes.{group}" in changes
     }
-
-
-def acceptors_of(protocol: ProtocolDefinition, key: str) -> str:
-    """Return the group of a custom protocol that a Paxos key counts."""
-    first, *others = protocol.kinds
-    if not others:
-        return first
-    if "acceptor" in protocol.kinds:
-        return "acceptor"
-    message = (
-        f"{key}: expected a protocol with one group of nodes or a group named 'acceptor', got the "
-        f"groups {', '.join(protocol.kinds)} (name the group that votes 'acceptor')"
-    )
-    raise ScenarioError(message)

@@ -6,6 +6,10 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.scenario.acceptor_counts import ACCEPTOR_KEYS, with_own_counts
+from paxos_des.scenario.groups import usual_counts
+from paxos_des.scenario.protocols import definition_of
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.drawing.scenario_space import Keys
 
@@ -49,7 +53,7 @@ class Fits:
             known, fitter = self._fitters[text]
             if all(_is_same(value, known[key]) for key, value in keys.items()):
                 return fitter
-        fitter = Fitter(keys)
+        fitter = Fitter(_translated(keys))
         # It takes long to find that nothing fits.
         if fitter.misfit or len(self._fitters) < _FITTERS_MAX:
             self._fitters[text] = keys, fitter
@@ -94,6 +98,14 @@ class Fits:
             values = {repr(keys[other]): keys[other] for keys in tables if other in keys}
             for value in _few_of(list(values.values())):
                 yield {**tables[0], other: value}
+
+
+def _translated(keys: Keys) -> Keys:
+    """Translate a custom protocol's acceptor counts, so that a fitter draws no others."""
+    if "protocol" not in keys or ACCEPTOR_KEYS.keys().isdisjoint(keys):
+        return keys
+    kinds = definition_of(Scenario().parse({"protocol": keys["protocol"]}, "")["protocol"]).kinds
+    return with_own_counts(keys, kinds, usual_counts(kinds), {}) if kinds else keys
 
 
 def _few_of(values: list[Any]) -> list[Any]:

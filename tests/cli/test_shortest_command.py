@@ -94,6 +94,12 @@ def write_classes(described):
         ("Replica serves, Leader helps, Acceptor helps", "replica leader acceptor"),
         ("Front serves, Cache helps", "front cache"),
         ("Base is_empty, Leader(Base) serves, Acceptor(Base) helps", "leader acceptor"),
+        ("Base helps, Leader(Base) serves, Acceptor(Base) helps", "leader acceptor"),
+        ("LeaderNode serves, AcceptorNode helps", "leader acceptor"),
+        ("PaxosProposer learns, PaxosAcceptor helps", "proposer acceptor"),
+        ("FrontNode serves, CacheNode helps", "front cache"),
+        ("Leader serves, AcceptorNode helps", "leader acceptornode"),  # as in earlier releases
+        ("MPLeader serves, MPAcceptor helps", "mpleader mpacceptor"),  # likewise
     ],
 )
 def test_the_roles_of_one_protocol_become_groups(classes, groups):
@@ -115,6 +121,12 @@ def test_the_roles_of_one_protocol_become_groups(classes, groups):
         "Raft serves, Learner(Raft) learns",
         "Raft serves, Proposer helps, Acceptor helps, Learner learns",
         "_Base helps, Fast(_Base) serves, Slow(_Base) helps",
+        "RaftNode serves, ZabNode waits",
+        "StrictVoter learns, LaxVoter helps",
+        "Acceptor helps, BuggyAcceptor learns",
+        "LeaderNode serves, AcceptorNode helps, BuggyAcceptorNode helps",
+        "Whole learns, Leader(Whole) serves, Acceptor(Whole) helps",
+        "Leader serves, Voter helps, Acceptor(Voter) helps",
     ],
 )
 def test_classes_that_may_be_alternatives_are_never_mixed(classes):
@@ -131,6 +143,70 @@ def test_a_command_prints_the_groups_that_it_has_chosen(command):
 
     assert code == 0
     assert said.count("leader=mine.py:Leader,acceptor=mine.py:Acceptor") == 1
+
+
+def write_dict(value='{"leader": One, "acceptor": Two}', name="mine.py"):
+    write(f"{NODE}{ECHO.format('One', 'Node')}{ECHO.format('Two', 'Node')}GROUPS = {value}\n", name)
+
+
+@pytest.mark.parametrize("place", ["mine.py", "with_groups"])
+def test_a_dict_of_groups_is_short_for_its_classes(place):
+    write_dict(name=f"{place.removesuffix('.py')}.py")
+    write(f'protocol = "{place}:GROUPS"', "mine.toml")
+    spelt_out = f"leader={place}:One,acceptor={place}:Two"
+    expected = simulate("own", protocol=spelt_out).digest
+
+    assert Scenario(protocol=f"{place}:GROUPS").protocol == spelt_out
+    assert list(Scenario.load("mine.toml").groups) == ["leader", "acceptor"]
+    for words in ([], ["--protocol"]):
+        printed = in_process("run", *words, f"{place}:GROUPS", "--json")[1]
+        assert json.loads(printed)["digest"] == expected
+
+
+@pytest.mark.parametrize(
+    "command", ["explore", "fuzz --seeds 1 --jobs 1", "sweep --vary acceptors=1 --quick --jobs 1"]
+)
+def test_each_command_takes_a_dict_of_groups(command):
+    write_dict()
+
+    assert in_process(*command.split(), "mine.py:GROUPS")[0] == 0
+
+
+def test_a_failure_of_a_dict_of_groups_replays_without_trust_and_with_another_dict():
+    write_dict()
+    write(Path("mine.py").read_text().replace("self.reply(request)", "1 / 0"), "buggy.py")
+
+    assert in_process("run", "buggy.py:GROUPS", "--save", "saved.json")[0] == 1
+    assert "ZeroDivisionError" in in_process("replay", "saved.json")[1]
+    assert in_process("replay", "saved.json", "--exact", "--protocol", "mine.py:GROUPS")[0] == 0
+
+
+@pytest.mark.parametrize(
+    ("value", "name", "says"),
+    [
+        ("{}", "mine.py:GROUPS", "a dict of them"),
+        ('{"leader": 3}', "mine.py:GROUPS", "a dict of them"),
+        ('{"Leader!": One}', "mine.py:GROUPS", "a group with a name"),
+        ('{"leader": One}', "front=mine.py:GROUPS,back=mine.py:Two", "one class"),
+    ],
+)
+def test_a_dict_that_is_not_a_protocol_is_rejected(value, name, says):
+    write_dict(value)
+
+    assert_refuses(says, in_process("run", name))
+
+
+@pytest.mark.parametrize("log", ["", ", log='x'"])
+def test_run_omits_only_the_groups_that_learn_nothing(log):
+    learns = f"if self.name != 'leader-0': self.learned(0, 1{log})"
+    helper = f"class Acceptor(Node):\n    {BODIES['helps']}\n"
+    write(f"{NODE}class Leader(Node):\n    def on_start(self):\n        {learns}\n{helper}")
+
+    printed = " ".join(in_process("run", "steady", "--protocol", "mine.py")[1].split())
+
+    assert "leader-1 learned 1 value" in printed
+    assert log or "leader-0 learned 0 values" in printed
+    assert "acceptor-0 learned" not in printed
 
 
 def rows_of_search(source, *options):
