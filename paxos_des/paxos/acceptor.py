@@ -1,4 +1,8 @@
-"""The acceptor, Paxos's memory (phases 1b and 2b)."""
+"""The acceptor, Paxos's memory (phases 1b and 2b).
+
+Each acceptor is one SimPy process, `Processes._serve` in `sim/processes.py`, which calls these
+handlers. For an acceptor that is written as a plain SimPy process, run `paxos-des init DIR`.
+"""
 
 from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node

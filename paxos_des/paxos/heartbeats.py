@@ -5,6 +5,8 @@ the leader: see `TimerLoop`.
 
 These processes resume immediately, without another trip through SimPy's queue. A `Leader` subclass
 sees the `beat` and `silence` timers in `on_timer` first.
+
+For heartbeats that are written with `env.timeout`, run `paxos-des init DIR`.
 """
 
 from collections.abc import Generator

@@ -5,6 +5,10 @@
 All acceptors send their votes to all leaders, so each learns the whole log by itself. If it has
 missed something, it asks other leaders (`PeerCatchUp`).
 
+Each leader is three SimPy processes. `Processes._serve` in `sim/processes.py` calls these handlers,
+and through them the proposer, learner and replica; the other two are in `heartbeats.py`. For a
+leader that is written as plain SimPy processes, run `paxos-des init DIR`.
+
 After start-up and timers, the class has sections on elections, messages, requests, learning and
 slots.
 """

@@ -1,4 +1,7 @@
-"""The learner, which finds out what is chosen: by counting votes (PMS 2.3), or told by others."""
+"""The learner, which finds out what is chosen: by counting votes (PMS 2.3), or told by others.
+
+It runs in its leader's main SimPy process: see `leader.py`.
+"""
 
 from collections import defaultdict
 from typing import NamedTuple

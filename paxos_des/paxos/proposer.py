@@ -1,5 +1,7 @@
 """What both proposers share: ballots, phase 1 for all slots, and the rule that Paxos rests on.
 
+A proposer runs in its leader's main SimPy process: see `leader.py`.
+
 In an idle cluster, a membership change would never take effect. After one to two
 `retransmit_timeout`s, the primary therefore fills the intervening slots with no-ops. It does not if
 `max_slots` is set, or if that would take over 10,000 no-ops.

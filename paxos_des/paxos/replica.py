@@ -1,5 +1,7 @@
 """The replica: applies chosen commands to a state machine, in slot order, each command once.
 
+It runs in its leader's main SimPy process: see `leader.py`.
+
 A client repeats a request that is not answered, so one command may be chosen in several slots. The
 results of a client's commands are its *session*. Sessions are part of the replicated state, and of
 snapshots, so all replicas agree which commands are repeated.
