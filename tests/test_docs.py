@@ -32,6 +32,7 @@ from docs import reference
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
+from paxos_des.cli.init import STARTER
 from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.scenario.faults import OPTIONS
 from paxos_des.sim.fault_kinds import RULES
@@ -117,10 +118,14 @@ def test_the_example_in_the_built_in_help_runs(name: str, tmp_path: Path) -> Non
     run_python(dedent(example), tmp_path)
 
 
-def test_the_simpy_guide_shows_the_real_example() -> None:
-    source = (ROOT / "experiments/simpy_paxos.py").read_text(encoding="utf-8")
+@pytest.mark.parametrize("page", [README, DOCS["simpy.md"]], ids=["README", "guide"])
+def test_the_excerpts_are_from_the_files_that_init_writes(page: str) -> None:
+    source = "".join(file.read_text(encoding="utf-8") for file in STARTER.glob("*.template"))
+    excerpts = [part for block in blocks("py", page) for part in re.split("\n\n+", block)]
 
-    assert source.endswith(blocks("python", DOCS["simpy.md"])[0])
+    assert excerpts
+    for excerpt in excerpts:
+        assert excerpt in source or indent(excerpt, "    ") in source
 
 
 def test_the_list_of_scenarios_has_the_three_nodes_that_the_guide_promises() -> None:

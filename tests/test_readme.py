@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from pages import CONFTEST, DOCS, README, ROOT, assert_current, blocks, follow, type_all
+from pages import CONFTEST, README, ROOT, assert_current, blocks, follow, type_all
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
@@ -34,15 +34,8 @@ def test_it_counts_the_built_in_bugs() -> None:
     assert f"the {len(list(SCHEDULES.glob('*.json')))} built-in bugs" in README
 
 
-def test_its_acceptor_process_is_the_one_in_the_simpy_guide() -> None:
-    _, acceptor, _ = blocks("python", README)[-1].split("\n\n\n")
-
-    assert acceptor.startswith("class Acceptor(Node):")
-    assert acceptor in blocks("python", DOCS["simpy.md"])[0].split("\n\n\n")
-
-
 def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.Pytester) -> None:
-    _, snippet, _ = blocks("python", README)
+    _, snippet = blocks("python", README)
     (bug,) = re.findall(r'use `protocol="(.*?)"`', README)
     pytester.makepyfile(snippet.replace("multi-paxos", bug))
 

@@ -134,6 +134,8 @@ def follow(page: str, folder: Path) -> str:
             files[name] = text
             (folder / name).write_text(text, encoding="utf-8")
         if kind == "diff":
+            if (folder / "multi.py").exists():  # `init` has written it
+                files["multi.py"] = (folder / "multi.py").read_text(encoding="utf-8")
             [file] = [one for one, source in files.items() if _side(text, "-") in source]
             files[file] = changed(files[file], text)
             (folder / file).write_text(files[file], encoding="utf-8")

@@ -1,8 +1,9 @@
-"""The repair crew of the documentation against the machine-repair queue."""
+"""The repair crew against the machine-repair queue."""
 
 import pytest
-from pages import DOCS, blocks
 from scipy import stats
+
+from experiments import repair_crew
 
 
 def share_with_at_most_two_down(technicians):
@@ -14,12 +15,10 @@ def share_with_at_most_two_down(technicians):
 
 @pytest.mark.parametrize("technicians", [1, 2])
 def test_the_share_of_time_with_a_quorum_is_that_of_the_closed_form(technicians):
-    page, program = DOCS["reference/simpy.md"], {"__name__": "crew"}
-    exec(blocks("python", page)[0], program)  # noqa: S102 - our own page
     expected = share_with_at_most_two_down(technicians)
 
-    shares = [program["share_with_quorum"](seed, technicians) for seed in range(40)]
+    shares = [repair_crew.share_with_quorum(seed, technicians) for seed in range(40)]
 
     low, high = stats.ttest_1samp(shares, expected).confidence_interval(0.95)
     assert low < expected < high < low + 0.05
-    assert f"{100 * expected:.1f} %" in page
+    assert f"{100 * expected:.1f} %" in repair_crew.__doc__

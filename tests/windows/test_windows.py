@@ -73,7 +73,7 @@ def test_the_saved_failures_of_the_built_in_bugs_replay():
 
 
 def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
-    acceptor, test, _ = blocks("python", README)
+    acceptor, test = blocks("python", README)
     (tmp_path / "my_acceptor.py").write_text(acceptor, encoding="utf-8")
     (tmp_path / "test_agreement.py").write_text(test, encoding="utf-8")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
@@ -87,8 +87,8 @@ def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
     codes, outputs = zip(*(typed(line, tmp_path) for line in lines), strict=True)
 
     printed = " ".join(" ".join(outputs).split())
-    assert codes == (1, 0, 1, 0, 0, 0, 1), printed
-    assert is_shown("".join(blocks("text", README)[:-1]), printed), printed
+    assert codes == (0, 1, 0, 1, 0, 0, 0, 0, 1), printed
+    assert is_shown("".join(blocks("text", README)), printed), printed
     assert SAME in outputs[-1]
     assert "not the same" not in printed
     sweep = next(line for line in lines if line.startswith("paxos-des sweep"))
