@@ -7,6 +7,8 @@ from typing import Any
 _CLIENT = re.compile(r"client-\d+")
 _WORD = re.compile(r"(?!(None|True|False|-?[\d.]+(e-?\d+)?)$)[\w:./-]+")
 """A text that needs no quotes: it reads like no other value."""
+_DEPTH_MAX = 200
+"""Deeper lists are elided, because each level takes two of Python 3.11's 1,000 stack frames."""
 
 
 def command_of(value: object) -> tuple[str, int, Any] | None:
@@ -36,9 +38,10 @@ def describe_request(
 ) -> str:
     """Return `client-1 #3 put x 1`. `other` describes the parts that are no texts or lists."""
 
-    def word(part: object) -> str:
+    def word(part: object, depth: int = 0) -> str:
         if isinstance(part, list | tuple):
-            return f"[{', '.join(map(word, part))}]"
+            words = (word(inner, depth + 1) for inner in part) if depth < _DEPTH_MAX else "…"
+            return f"[{', '.join(words)}]"
         if isinstance(part, str):
             return part if _WORD.fullmatch(part) else repr(part)
         return other(part)
