@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from pages import DOCS, blocks
 from sizes import sized
 
 from experiments import simpy_paxos
@@ -110,6 +111,18 @@ def test_reports_do_not_change_the_search_for_a_disagreement(tmp_path):
 
 def test_the_example_works_with_the_adversarial_pump():
     assert simulate(Scenario(protocol=PROTOCOL, pump="adversarial", requests=2)).verdict == "ok"
+
+
+@pytest.mark.quality
+def test_the_synod_of_the_guide_is_explored_with_a_crash(tmp_path):
+    (synod,) = [code for code in blocks("python", DOCS["simpy.md"]) if "class Proposer" in code]
+    (tmp_path / "synod.py").write_text(synod)
+    edited(tmp_path / "multi.py")
+    protocol = f"acceptor={tmp_path}/multi.py:Acceptor,proposer={tmp_path}/synod.py:Proposer"
+
+    found = explore("own", protocol=protocol, nodes={"acceptor": 3, "proposer": 2}, crashes=1)
+
+    assert (found.verdict, found.states) == ("ok", 208_440)
 
 
 def test_explore_checks_one_request():
