@@ -70,6 +70,8 @@ def package_files(file: Path, root: Path) -> list[Path]:
 def direct_imports(file: Path, package: str, start: Path) -> Iterator[Import]:
     """Yield the imports of a file in a package, which runs as part of the protocol in `start`."""
     roots = start.parent, package_root(start), *project_folders(start.parent), file.parent
+    if any(name.startswith(".") for name in imported_names(bytes_in(start)) or ()):
+        roots = (*roots[1:], start.parent)  # it would import its neighbours relatively
     for name in imported_names(bytes_in(file)) or ():
         parts = name.lstrip(".").split(".")
         level, absolute = len(name) - len(name.lstrip(".")), name

@@ -149,6 +149,21 @@ def test_equal_helpers_are_shared_only_while_they_are_equal():
     assert "its own process" in outcome(write_project("second", "violated"))
 
 
+@pytest.mark.parametrize("helper", ["cord", "rope/cord"])
+def test_an_absolute_import_in_a_package_does_not_mean_its_namesake_there(helper):
+    name = helper.replace("/", ".")
+    write("pyproject.toml")
+    for folder in ("rope", "kit", "kit/rope"):
+        write(f"{folder}/__init__.py")
+    write(f"{helper}.py", "VERDICT = 'violated'")
+    write(f"kit/{helper}.py", "VERDICT = 'ok'")
+    imports = f"import {name} as cord\nfrom .{name} import VERDICT"
+    write("kit/solo.py", imports + CODE.format("cord.VERDICT == 'ok' or node.name"))
+    sys.path.insert(0, str(Path.cwd()))
+
+    assert outcome("kit/solo.py") == "violated"
+
+
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_a_file_that_nothing_imports_blocks_nothing(layout):
     for folder in ("first", "second"):
