@@ -61,6 +61,18 @@ class WrapsCalls(ServesAnything):
         super().reply(request)
 
 
+class CallsThroughClass:
+    def step(self):
+        Node.reply(self, (yield self.receive())[1])
+
+
+class HasAlias:
+    respond = Node.reply
+
+    def step(self):
+        self.respond((yield self.receive())[1])
+
+
 class Replicates:
     def step(self):
         _, request = yield self.receive(Request)
@@ -122,6 +134,11 @@ class Wraps:
         self.send("back-0", Forwarded((yield self.receive())[1]))
 
 
+class WrapsInDict:
+    def step(self):
+        self.send("back-0", {"request": (yield self.receive())[1]})
+
+
 class Unwraps:
     def step(self):
         self.reply((yield self.receive(Forwarded))[1].request)
@@ -155,6 +172,8 @@ def workload_of(scenario):
         (Delegates, RepliesLater, ("front",)),
         (ServesAnything, Stores, ("front",)),
         (WrapsCalls, Stores, ("front",)),
+        (CallsThroughClass, Stores, ("front",)),
+        (HasAlias, Stores, ("front",)),
         (Wraps, Unwraps, ("front",)),
         (Ticks, Stores, ()),
     ],
@@ -187,6 +206,15 @@ def test_a_protocol_that_worked_under_rules_2_keeps_its_run(front, back, styles)
         old, new = (simulate(CALM, protocol=protocol, rules=rules, seed=0) for rules in (2, 3))
 
         assert (new.verdict, new.stats.answered, new.digest) == ("ok", 6, old.digest)
+
+
+@pytest.mark.parametrize("style", [EnvProcess, StartProcess])
+def test_clients_leave_the_back_end_of_a_relay_with_run_alone(style):
+    protocol = {"front": node_class(WrapsInDict, Run), "back": node_class(RepliesLater, style)}
+
+    old, new = (simulate(CALM, protocol=protocol, rules=rules, seed=0) for rules in (2, 3))
+
+    assert (new.verdict, new.stats.answered, new.digest) == ("ok", 6, old.digest)
 
 
 @pytest.mark.parametrize("style", STYLES)
