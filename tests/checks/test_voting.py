@@ -247,10 +247,12 @@ HINTS = {
 
 @pytest.mark.parametrize("hint", HINTS, ids=range(len(HINTS)))
 def test_a_violation_states_only_the_assumption_that_it_relies_on(hint):
-    text = str(play(*HINTS[hint]).first_violation)
+    run = play(*HINTS[hint])
+    text = str(run.first_violation)
 
     assert {one for one in HINTS if one and one in text} == {hint} - {None}
-    assert "--check safety" in text
+    assert "--check safety" not in text
+    assert "--check safety" in run.explain().split("\n\n")[-2]
 
 
 def test_pytest_shows_the_assumption():

@@ -73,8 +73,9 @@ def test_a_passing_run_shows_the_slot_that_an_unanswered_request_lost():
     )  # fmt: skip
     run = simulate(scenario, schedule=())
 
-    _, lost, won = explanation_of(run, outline_of(run)).tables[0]
+    _, lost, won, first, second = explanation_of(run, outline_of(run)).tables[0]
 
     assert (run.verdict, run.stats.unanswered) == ("ok", 1)
-    assert re.match(r"\(1, 0\) +client-0", lost)
-    assert re.match(r"\(1, 1\) +client-1.*chosen", won)
+    assert re.match(r"\(1, 0\) +A ", lost)
+    assert re.match(r"\(1, 1\) +B.*chosen", won)
+    assert (first[:12], second[:12]) == ("A = client-0", "B = client-1")

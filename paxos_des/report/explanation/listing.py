@@ -21,13 +21,7 @@ from simpy import Event
 from paxos_des.errors import printable
 from paxos_des.node.runtime import messages
 from paxos_des.report.differences import Update, describe_path, describe_update, overlap
-from paxos_des.report.explanation.step_words import (
-    THE_MESSAGE,
-    WHOLE,
-    StepWords,
-    name_for,
-    timer_words,
-)
+from paxos_des.report.explanation.step_words import THE_MESSAGE, StepWords, name_for, timer_words
 from paxos_des.report.snapshots import ABSENT, ELSEWHERE, FieldName, ObjectCopy, ValuePath
 from paxos_des.report.steps.handler_calls import (
     RESTART,
@@ -40,7 +34,7 @@ from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.statements import Function
 from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
 from paxos_des.report.timeline import describe_entry
-from paxos_des.report.value_text import packed
+from paxos_des.report.value_text import WHOLE, packed
 from paxos_des.report.view import view_of
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
@@ -51,7 +45,8 @@ _Round = TypeVar("_Round")
 
 _VALUE_SIZE = 400
 _ROUNDS_AT_ENDS, _ROUNDS_MAX = 2, 6
-"""Of a loop with more rounds, the first and last ones are shown, and each that goes a new way."""
+"""Of a loop with more rounds, the first and last ones are shown, each that goes a new way, and
+each that concerns the violated slot."""
 _ITEMS_MAX, _LONG_NOTE = 30, 100
 _NOTES_COLUMN, _COLUMNS = 64, 120
 
@@ -108,7 +103,8 @@ class Listing:
 
     def _cause(self) -> Note:
         call = self._call
-        cause = self._words.cause(call, WHOLE)
+        message = self._words.message(call.envelope, WHOLE) if call.envelope else ""
+        cause = self._words.cause(call, message)
         note: Note = (call.number, f"  {format_duration(call.at_us)}  {cause}")
         if call.source is not None and call.message_id is not None:
             sent_us = self._story.entries[call.message_id]["time_us"]
@@ -233,7 +229,7 @@ class Listing:
                 yield Row("text", (f"… {line:,} more iterations",), depth=depth)
                 continue
             yield from source.rows_of(line, list(self._notes(line, is_check=call.is_check)))
-            for called in self._some(line.calls, lambda one: _way_of(one.lines)):
+            for called in self._some(line.calls, lambda one: one.lines):
                 if isinstance(called, int):
                     yield Row("text", (f"… {called:,} more calls",), depth=depth + 1)
                 else:
@@ -254,7 +250,7 @@ class Listing:
         while start < len(lines):
             rounds = _rounds_from(lines, start)
             start += sum(map(len, rounds))
-            for one in self._some(rounds, _way_of):
+            for one in self._some(rounds, list):
                 if isinstance(one, int):
                     yield one
                     continue
@@ -263,20 +259,33 @@ class Listing:
                 yield from self._folded(one[1:])
 
     def _some(
-        self, rounds: Sequence[_Round], way_of: Callable[[_Round], Hashable]
+        self, rounds: Sequence[_Round], lines_in: Callable[[_Round], Sequence[RanLine]]
     ) -> Iterator[_Round | int]:
         is_short = len(rounds) <= _ROUNDS_MAX or self._detail.is_whole
         ways, left_out = set(), 0
         for index, one in enumerate(rounds):
             is_at_end = not _ROUNDS_AT_ENDS <= index < len(rounds) - _ROUNDS_AT_ENDS
-            if is_short or is_at_end or way_of(one) not in ways:
+            way = None if is_short else _way_of(lines_in(one))
+            if is_short or is_at_end or way not in ways or self._is_evidence(lines_in(one)):
                 if left_out:
                     yield left_out
                 yield one
                 left_out = 0
             else:
                 left_out += 1
-            ways.add(None if is_short else way_of(one))
+            ways.add(way)
+
+    def _is_evidence(self, lines: Sequence[RanLine]) -> bool:
+        """Return whether some lines assign the violated slot, or one of its values."""
+        evidence = self._words.evidence
+        for line in lines if evidence else ():
+            for update in (*line.variables, *line.updates):
+                keys = (update.new,) if line.statement.is_loop else update.keys
+                if evidence and (any(map(evidence.is_slot, keys)) or evidence.concerns(update.new)):
+                    return True
+            if any(self._is_evidence(call.lines) for call in line.calls):
+                return True
+        return False
 
     def _notes(self, line: RanLine, *, is_check: bool) -> Iterator[Note]:
         if line.is_resumed:

@@ -8,8 +8,10 @@ from math import inf
 from paxos_des.errors import printable
 from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.step_text import StepWriter
+from paxos_des.report.explanation.trail_text import TrailWriter
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.layout import wrap_line
+from paxos_des.report.slot_values import SlotValues
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.story import Story
@@ -101,11 +103,14 @@ def _has_same_effects(first: Moment, second: Moment) -> bool:
     return is_same_message and len(effects) > 1 and effects == second.texts[1:]
 
 
-def moments_of(story: Story, found: Findings | None) -> tuple[list[Moment], list[Moment]]:
+def moments_of(
+    story: Story, found: Findings | None, values: SlotValues | None = None
+) -> tuple[list[Moment], list[Moment]]:
     """Return the steps and faults of a summary in the order of time, and the other faults."""
     steps = []
     if found is not None:
-        writer = StepWriter(story, found)
+        trail = found.whiteboard
+        writer = TrailWriter(found, trail, values) if trail else StepWriter(story, found, values)
         steps = [_step(call, writer, found) for call in found.calls]
     calls_us = sorted(step.time_us for step in steps)
 
@@ -122,7 +127,10 @@ def moments_of(story: Story, found: Findings | None) -> tuple[list[Moment], list
     ]
     if len(overrides) > _OVERRIDES_MAX:
         overrides = []
-    moments = [*steps, *faults[:_FAULTS_MAX], *overrides]
+    moments = [*faults[:_FAULTS_MAX], *overrides]
+    if values is not None:
+        moments = [replace(one, texts=(values.in_sentence(one.texts[0]),)) for one in moments]
+    moments[:0] = steps
     moments.sort(key=lambda one: (one.time_us, one.row, one.call.number if one.call else -1))
     return moments, faults[_FAULTS_MAX:]
 

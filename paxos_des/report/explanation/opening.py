@@ -6,9 +6,10 @@ from paxos_des.names import did_you_mean
 from paxos_des.report.explanation.listing import Detail, Listing, lines_of
 from paxos_des.report.explanation.moments import Moment, aligned_lines
 from paxos_des.report.explanation.step_text import StepWriter
-from paxos_des.report.explanation.step_words import WHOLE, StepWords
+from paxos_des.report.explanation.step_words import StepWords
 from paxos_des.report.explanation.watching import WATCHED_STEPS, story_for_steps
 from paxos_des.report.story.story import Story
+from paxos_des.report.value_text import WHOLE
 
 NO_STEPS = "the run is too long, is not reproducible, or has unprintable values"
 

@@ -11,12 +11,15 @@ from typing import Any
 from paxos_des.names import NodeId
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.report.slot_values import SlotValues
 from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
 from paxos_des.report.steps.store_gets import UnclaimedItem
 from paxos_des.report.story.changes import whole_message
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import (
+    DATA_MAX,
+    WHOLE,
     KnownTexts,
     describe_data,
     describe_name,
@@ -26,7 +29,6 @@ from paxos_des.report.value_text import (
 from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
 
 _CAUSES = {START: "starts", RESTART: "restarts", OTHER: "resumes"}
-WHOLE = 1_000_000
 _REPEATED_SIZE, THE_MESSAGE = 30, "the message"
 """A longer message is spelled only in the first line of its step."""
 
@@ -34,8 +36,15 @@ _REPEATED_SIZE, THE_MESSAGE = 30, "the message"
 class StepWords:
     """Describes the parts of a story's steps. Long collections keep each item that `matters`."""
 
-    def __init__(self, story: Story, matters: Callable[[Any], bool] | None = None) -> None:
+    def __init__(
+        self,
+        story: Story,
+        matters: Callable[[Any], bool] | None = None,
+        values: SlotValues | None = None,
+    ) -> None:
         self.story, self._matters = story, matters
+        self.values = values or story.slot_values()
+        self.evidence = self.values if story.is_about_slot else None
         self.has_programs = story.run.scenario.definition.declared.has_programs
         self._named = words_of_violation(story.run.first_violation)
         self._commands = {}
@@ -55,10 +64,10 @@ class StepWords:
     def value(self, value: Any, size: int) -> str:
         key = id(value), size
         if key not in self._texts:  # a page shows the same ballot in thousands of lines
-            self._texts[key] = (
-                describe_data(value, size, self._matters, self._named, self._parts),
-                value,
+            text = describe_data(
+                value, size, self._matters, self._named, self._parts, evidence=self.evidence
             )
+            self._texts[key] = text, value
         return self._texts[key][0]
 
     def value_in(self, call: HandlerCall, size: int, value: Any) -> str:
@@ -108,11 +117,10 @@ class StepWords:
                 kinds[type(sent.message), name].add(inner)
         return kinds
 
-    def cause(self, call: HandlerCall, size: int) -> str:
+    def cause(self, call: HandlerCall, message: str) -> str:
         """Return the node of a step and what it handles: `node-1 ← node-0  Vote(term=1)`."""
         if call.envelope is not None:
-            sender = name_for(call, call.sender)
-            return f"{call.node} ← {sender}  {self.message(call.envelope, size)}"
+            return f"{call.node} ← {name_for(call, call.sender)}  {message}"
         if call.kind in _CAUSES:
             return f"{call.node} {_CAUSES[call.kind]}"
         return f"{call.node} {timer_words(call.kind.removeprefix('timer '))}"
@@ -127,7 +135,7 @@ class StepWords:
 
     def answer(self, reply: SendEvent, size: int) -> str:
         asked = reply.to[0], reply.message.sequence
-        request = describe_data(self._commands.get(asked, asked))
+        request = self.value(self._commands.get(asked, asked), DATA_MAX)
         return f"replies to {request} with {self.value(reply.message.result, size)}"
 
     def unclaimed(self, taken: UnclaimedItem, size: int) -> str:

@@ -76,6 +76,13 @@ class Subject:
         is_in_slot = not self.slots.isdisjoint(update.path[1:])
         return is_in_slot or not self.tokens.isdisjoint(self.gained(update) | self.removed(update))
 
+    def is_loss(self, update: Update) -> bool:
+        """Return whether a number goes down, or one of the values is removed."""
+        return update.direction < 0 or self.drops(update)
+
+    def drops(self, update: Update) -> bool:
+        return not self.tokens.isdisjoint(self.removed(update))
+
     def gained(self, update: Update) -> Tokens:
         old, new = self._sides(update)
         return new - old

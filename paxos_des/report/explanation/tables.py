@@ -1,38 +1,37 @@
 """What may follow the steps: the votes in a slot, the operations of clients, and threads."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import dropwhile
 
 from paxos_des.checks.check import Violation
 from paxos_des.names import index_of
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.node.runtime.logs import describe_slot
-from paxos_des.node.values.equality import value_key
 from paxos_des.report.charts.operations_chart import chart_of_violation
-from paxos_des.report.differences import common_length
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
-from paxos_des.report.explanation.step_words import WHOLE
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.selection import proves
+from paxos_des.report.slot_values import SlotValues
 from paxos_des.report.story.changes import first_lines
 from paxos_des.report.story.reader import ROUNDS_MAX, Reader
 from paxos_des.report.story.story import SLOT_CHECKS, Story
 from paxos_des.report.story.vote_reader import VoteReader, violated_slot
 from paxos_des.report.timeline import timeline
-from paxos_des.report.value_text import DATA_MAX, describe_data, format_value, truncate
 from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.describe import format_duration
 
 _LABEL = 11
-_CONTEXT = 30  # characters shown before the first difference between long values
+CELL_MAX = 20
+"""A longer value gets a name, so that a table has room for four acceptors."""
 _CELL_TEXTS = {"unsynced": "vote sent", "lost": "vote lost"}
 _UNSYNCED_LEGEND = "vote sent: the acceptor sent Accepted, but has no durable Voted record for it"
 
 
-def tables_of(story: Story) -> Iterator[list[str]]:
+def tables_of(story: Story, values: SlotValues) -> Iterator[list[str]]:
     """Yield the lines of each table; none if it has no content."""
-    yield rounds_table(story)
+    yield rounds_table(story, values)
     run = story.run
     chart = chart_of_violation(story.overview.exchanges, run.first_violation, run.scenario)
     yield list(chart.lines()) if chart else []
@@ -51,11 +50,12 @@ def tables_of(story: Story) -> Iterator[list[str]]:
         yield [line for text in first_lines(texts) for line in wrapped(text, most=6)]
 
 
-def rounds_table(story: Story) -> list[str]:
+def rounds_table(story: Story, values: SlotValues | None = None) -> list[str]:
     """Return what the voters did in the slot, up to the violation: a line for each round."""
     if story.slot is None:
         return []
-    return _table_lines(story.reader, story.slot, story.judged_row, story.evidence)
+    values = values or story.slot_values()
+    return _table_lines(story.reader, story.slot, story.judged_row, story.evidence, values)
 
 
 def table_of_trace(scenario: Scenario, entries: Iterable[Entry], violation: Violation) -> list[str]:
@@ -76,10 +76,14 @@ def table_of_trace(scenario: Scenario, entries: Iterable[Entry], violation: Viol
     if slot is None or (violation.check == "agreement" and slot not in reader.slots):
         return []
     reader.add_promises(slot, len(reports), violation.evidence)
-    return _table_lines(reader, slot, len(reports), violation.evidence)
+    voted = (value for _, _, _, what, value in reader.tables[slot].cells if what == "vote")
+    values = SlotValues(slot, voted, CELL_MAX)
+    return _table_lines(reader, slot, len(reports), violation.evidence, values) + values.legend()
 
 
-def _table_lines(reader: Reader, slot: Slot, last_row: int, evidence: Sequence[int]) -> list[str]:
+def _table_lines(
+    reader: Reader, slot: Slot, last_row: int, evidence: Sequence[int], values: SlotValues
+) -> list[str]:
     table = reader.tables[slot]
     cells = {}
     for row, label, node, what, value in table.cells:
@@ -89,21 +93,24 @@ def _table_lines(reader: Reader, slot: Slot, last_row: int, evidence: Sequence[i
         return []
     chosen = {label for row, label, _ in table.chosen if row <= last_row}
     every = sorted(dict.fromkeys(label for label, _ in cells), key=reader.round_order)
-    labels = _shown_rounds(every, chosen, reader.rounds_in(evidence))
+    needed = reader.rounds_in(evidence)
+    voted = {label for (label, _), (what, _) in cells.items() if what != "promise"}
+    if evidence and voted:  # promises below every vote say nothing
+        every = list(dropwhile(lambda label: label not in voted | needed, every))
+    labels = _shown_rounds(every, chosen, needed)
     voters = reader.acceptors or sorted({node for _, node in cells}, key=index_of)
     title = describe_slot(slot)
     label_width = max(_LABEL, *(len(label) + 2 for label in (title, *labels)))
-    room = (COLUMNS - label_width - _LABEL) // len(voters)
-    room = max(room, *(len(voter) + 2 for voter in voters))
-    names, legend = _value_names([it for what, it in cells.values() if what == "vote"], room - 1)
     texts = {
-        place: names[value_key(value)] if what == "vote" else _CELL_TEXTS.get(what, what)
+        place: values.label(value) if what == "vote" else _CELL_TEXTS.get(what, what)
         for place, (what, value) in cells.items()
+        if place[0] in labels
     }
-    width = min(max(map(len, (*voters, *texts.values()))) + 4, room)
+    longest = max(map(len, (*voters, *texts.values())))
+    width = max(longest + 2, min(longest + 4, (COLUMNS - label_width - _LABEL) // len(voters)))
 
     def line(first: str, others: Iterable[str], last: str = "") -> str:
-        middle = "".join(truncate(text, width - 1).ljust(width) for text in others)
+        middle = "".join(text.ljust(width) for text in others)
         return f"{first:{label_width}}{middle}{last}".rstrip()
 
     lines = [line(title, voters)]
@@ -113,8 +120,8 @@ def _table_lines(reader: Reader, slot: Slot, last_row: int, evidence: Sequence[i
     if len(every) > len(labels):
         lines.append(f"… and {pluralize(len(every) - len(labels), 'other ballot')}")
     if any(what == "unsynced" for what, _ in cells.values()):
-        legend.append(_UNSYNCED_LEGEND)
-    return lines + legend
+        lines.append(_UNSYNCED_LEGEND)
+    return lines
 
 
 def _shown_rounds(labels: list[str], chosen: set[str], needed: set[str]) -> list[str]:
@@ -122,29 +129,3 @@ def _shown_rounds(labels: list[str], chosen: set[str], needed: set[str]) -> list
     first_chosen = next((label for label in labels if label in chosen), None)
     kept = sorted(labels, key=lambda label: label in needed or label == first_chosen)[-ROUNDS_MAX:]
     return [label for label in labels if label in kept]
-
-
-def _value_names(values: Sequence[object], size: int) -> tuple[dict[bytes, str], list[str]]:
-    """Return a name for each value, by its `value_key`. If different values would look the same in
-    `size` characters, number them instead, and also return a legend.
-    """
-    distinct = {value_key(value): value for value in values}
-    names = {key: truncate(format_value(value), size) for key, value in distinct.items()}
-    if len(set(names.values())) == len(names):
-        return names, []
-    names = {key: f"v{number}" for number, key in enumerate(distinct, 1)}
-    texts = _distinct_texts(list(distinct.values()))
-    return names, [f"{name}: {text}" for name, text in zip(names.values(), texts, strict=True)]
-
-
-def _distinct_texts(values: Sequence[object]) -> list[str]:
-    """Describe different values. If shortening would hide a difference, show where it starts."""
-    texts = [describe_data(value) for value in values]
-    if len(set(texts)) == len(texts):
-        return texts
-    whole = [describe_data(value, WHOLE) for value in values]
-    for index, text in enumerate(whole):
-        others = whole[:index] + whole[index + 1 :]
-        start = max(common_length(text, other) for other in others) - _CONTEXT
-        texts[index] = truncate(f"…{text[start:]}" if start > 0 else text, DATA_MAX)
-    return texts

@@ -58,13 +58,19 @@ def test_the_table_has_the_violated_slot_in_ballot_order(slot, title, low, high,
 
 
 @pytest.mark.parametrize("checks", [None, ["agreement"]])
-def test_the_head_names_the_step_that_breaks_the_rule_and_its_sender(checks):
+def test_the_step_that_breaks_the_rule_is_shown_with_its_sender(checks):
     told = assert_explained(scripted_run(overwriting(), checks, disks="on", fsync="2ms"))
     (marked,) = [one.call for one in told.moments if "✗ violates proposals" in one.texts]
 
     assert (marked.node, marked.message.line) == ("node-2", 5)
-    assert re.findall(r"#(\d+)", told.head[-1]) == [str(marked.number), str(marked.source.number)]
     assert marked.source in [one.call for one in told.moments]
+
+
+def test_the_head_names_the_step_that_breaks_a_promise_and_its_sender():
+    told = assert_explained(scripted_run([(ALL, PromiseMade(2)), ((1,), VoteCast(0, 1, "x"))]))
+    (marked,) = [one.call for one in told.moments if "✗ violates promises" in one.texts]
+
+    assert re.findall(r"#(\d+)", told.head[-1]) == [str(marked.number), str(marked.source.number)]
 
 
 def test_a_vote_that_survives_a_crash_belongs_to_the_step_that_cast_it():
@@ -87,22 +93,19 @@ def test_long_values_are_shown_where_they_differ():
     first, second = ("x" * 300 + middle + "x" * 300 for middle in ("one", "two"))
     script = [((0, 1), VoteCast(0, 1, first)), ((0,), VoteCast(0, 1, second))]
 
-    *_, (first_line,), (second_line,) = table_of(scripted_run(script))
+    legend = " ".join(assert_explained(scripted_run(script)).diagnosis)
 
-    assert "one" in first_line
-    assert "two" in second_line
+    assert re.search("A = …x+one.* B = …x+two", legend)
 
 
 def test_a_second_value_hides_no_vote_and_looks_different():
     first, second = "x" * 70 + "1", "x" * 70 + "2"
     script = [((0, 1), VoteCast(0, 1, first)), ((0,), VoteCast(0, 1, second))]
 
-    assert table_of(scripted_run(script))[1:] == [
-        ["1", "v1", "v1", "chosen"],
-        ["1, value 2", "v2"],
-        [f"v1: {first!r}"],
-        [f"v2: {second!r}"],
-    ]
+    run = scripted_run(script)
+
+    assert table_of(run)[1:] == [["1", "A", "A", "chosen"], ["1, value 2", "B"]]
+    assert {f"A = {first!r}", f"B = {second!r}"} <= set(run.explain().splitlines())
 
 
 def test_a_table_respects_quorums_repeated_votes_and_the_scope_of_promises():
@@ -186,12 +189,11 @@ def test_the_summary_shows_the_vote_and_the_promise_of_the_same_acceptor(early, 
         ((late,), VoteCast(0, 3, "y")),
     ]
     told = assert_explained(scripted_run(script))
-    steps = {one.label: one for one in told.moments}
-    vote, promise = (steps[label] for label in re.findall(r"#\d+", told.diagnosis[0]))
+    own = [one for one in told.moments if one.call.node == f"node-{both}" and one.call.sender]
+    vote, promise = (" ".join(one.texts) for one in own)
 
-    assert vote.call.node == promise.call.node == f"node-{both}"
-    assert "votes for x" in " ".join(vote.texts)
-    assert "promises ballot 3" in " ".join(promise.texts)
+    assert "votes for x" in vote
+    assert "has voted for x in slot 0, ballot 1 promises ballot 3" in promise
 
 
 @pytest.mark.parametrize("checks", [None, ["agreement"]])

@@ -1,0 +1,98 @@
+"""Describes the steps of a `VoteTrail`, with only the effects that concern its two ballots."""
+
+from collections.abc import Iterator
+
+from paxos_des.checks.values import describe_ballot
+from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.report.differences import Update, describe_path, value_at
+from paxos_des.report.explanation.findings import Findings
+from paxos_des.report.explanation.ranking import counted_steps
+from paxos_des.report.explanation.step_text import StepWriter
+from paxos_des.report.explanation.vote_trail import VoteTrail, reports_before
+from paxos_des.report.slot_values import SlotValues
+from paxos_des.report.snapshots import ABSENT, is_same, is_variable, stored_name
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
+from paxos_des.report.story.changes import first_lines
+
+_OTHER_SLOTS_MAX = 4  # more would not fit on the line
+
+
+class TrailWriter(StepWriter):
+    """The built-in Paxos has its own sentences for what a leader counts."""
+
+    def __init__(self, found: Findings, trail: VoteTrail, values: SlotValues | None) -> None:
+        super().__init__(found.story, found, values)
+        self._trail, self._reader = trail, found.story.reader
+
+    def _received(self, call: HandlerCall) -> str:
+        """Refer to a promise, which is spelled out where it is sent."""
+        if call.source and call.source in self._trail.held and call.source.sender == call.node:
+            return f"the {call.kind} of #{call.source.number}"
+        return super()._received(call)
+
+    def effects(self, call: HandlerCall) -> list[str]:
+        trail = self._trail
+        sent = [one for one in call.sent if trail.slot_steps.is_for_slot(one.index)]
+        if call not in trail.senders:
+            sent = [one for one in call.sent if one.index in self._story.recorder.early]
+        elif call in trail.held or not sent:
+            sent = call.sent
+        return [
+            *self._inbox(call, [one for one in call.taken if self._subject.is_in(one.message)]),
+            *(() if self._reader.voters else self._tallies(call)),
+            *self._changes(call, [one for one in self._updates(call) if self._matters(call, one)]),
+            *(self._held_vote(call) if call in trail.held else ()),
+            *self._outputs(call, sent),
+        ]
+
+    def _matters(self, call: HandlerCall, update: Update) -> bool:
+        """Return whether a change is a loss, an unreported promise or vote, or a leader's number or
+        flag that a later step reads.
+        """
+        trail = self._trail
+        if call not in trail.calls or update.direction < 0:
+            is_reset = call.kind == RESTART and not isinstance(update.old, list | dict | frozenset)
+            return is_reset or self._subject.is_loss(update)
+        if call in trail.votes or (call in trail.held and not self._reader.voters):
+            in_memory = (one for one in call.state_updates if one.keys and not one.is_stored)
+            is_copy = update.is_stored and any(is_same(one.new, update.new) for one in in_memory)
+            if is_copy or self._reader.acceptors:
+                return False
+            is_stored = update.is_stored or stored_name(update.path[0]) in call.after
+            return is_stored or self._subject.is_about(update)
+        is_flag = not (update.keys or call.learned) and isinstance(update.new, int | str)
+        return is_flag and update.path in self._read_later(call)
+
+    def _tallies(self, call: HandlerCall) -> Iterator[str]:
+        """Yield the responses that a step counts, or a tally that has the leader's own promise."""
+        counted = counted_steps(call, self._story.origins)
+        paths = {step: path[:1] if is_variable(path[0]) else path for step, path in counted.items()}
+        yield from self._held_messages(call, {it: describe_path(paths[it]) for it in paths})
+        for update in call.state_updates if call.source in self._trail.held and not counted else ():
+            tally = value_at(call.after, update.path[:-1])
+            if update.path[-1] == call.sender and type(tally) is dict and call.node in tally:
+                yield f"reads {describe_path(update.path[:-1])} = {self._value(tally)}"
+
+    def _held_vote(self, promise: HandlerCall) -> Iterator[str]:
+        """Yield what the sender of a promise has voted for: as it reports it, or else stores it."""
+        vote, subject = self._trail.held[promise], self._subject
+        if self._reader.acceptors:
+            yield self._reported_votes(promise)
+        elif vote and (update := next(filter(subject.is_about, vote.state_updates), None)):
+            ends = (end for end, key in enumerate(update.path, 1) if key in subject.slots)
+            path = update.path[: next(ends, None)]
+            name, held = describe_path(path), value_at(promise.before, path)
+            has = f"no longer has {name}" if held is ABSENT else f"has {name} = {self._value(held)}"
+            yield f"{has}, set in #{vote.number}"
+
+    def _reported_votes(self, promise: HandlerCall) -> str:
+        reports = reports_before(self._story, "VoteCast", promise.event)
+        own = (entry["what"] for entry in reports if entry["node"] == promise.node)
+        latest = {describe_slot(report["slot"]): report for report in own}
+        slot = describe_slot(self._story.violated_slot)
+        text = f"has not voted in {slot}"
+        if vote := latest.pop(slot, None):
+            value, ballot = self.words.values.label(vote["value"]), describe_ballot(vote["ballot"])
+            text = f"has voted for {value} in {slot}, ballot {ballot}"
+        others = ", ".join(first_lines(list(latest), _OTHER_SLOTS_MAX))
+        return f"{text}; has voted in {others}" if others else text
