@@ -13,23 +13,33 @@ from tempfile import TemporaryDirectory
 from playwright.sync_api import sync_playwright
 
 from paxos_des import Scenario, simulate
-from paxos_des.paxos import schedule_path
 from paxos_des.report.page.page import write_page
 from paxos_des.search import Failure
 from paxos_des.sweep import plot_service, sweep
 
 PICTURE = Path(__file__).with_name("images") / "run-page.png"
 README = Path(__file__).parents[1] / "README.md"
-TITLE = "The Paxos program of 2009: one slot, two values"
+
+
+def failure_of_readme(folder: Path) -> Failure:
+    """Save the README's acceptor in a directory, and find its bug with the README's command."""
+    text = README.read_text(encoding="utf-8")
+    ((name, source),) = re.findall(r"(?s)`(my_acceptor.py)`:\s+```python\n(.*?)```", text)
+    (line,) = re.findall(rf"(?m)^\$ paxos-des (fuzz {name} .*)", text)
+    (folder / name).write_text(source, encoding="utf-8")
+    command = [sys.executable, "-m", "paxos_des", *line.split(), "--jobs", "1"]
+    subprocess.run(command, cwd=folder, check=False, stdout=subprocess.DEVNULL)  # noqa: S603 - our own page
+    (file,) = folder.glob("found/*.json")
+    return Failure.load(file, trust=True)
 
 
 def take_picture() -> None:
     """Write a run page, and the overview of a run."""
     with TemporaryDirectory() as folder, sync_playwright() as playwright:
         page = Path(folder) / "page.html"
-        write_page(Failure.load(schedule_path("paxos-2009")).replay(), page, TITLE)
+        write_page(failure_of_readme(Path(folder)).replay(), page)
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        tab = browser.new_page(viewport={"width": 1280, "height": 800}, color_scheme="light")
+        tab = browser.new_page(viewport={"width": 1400, "height": 800}, color_scheme="light")
         tab.goto(page.as_uri())
         tab.wait_for_selector("body[data-ready]")
         tab.screenshot(path=PICTURE)

@@ -1,5 +1,6 @@
 """The overview, narrow windows, and viewers without scripts."""
 
+import re
 from functools import cache
 from itertools import combinations
 
@@ -7,6 +8,7 @@ import pytest
 from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
 from playwright.sync_api import expect
 from report.scripted_votes import scripted_run
+from report.shrunk_runs import shrunk_run
 
 from paxos_des import PromiseMade, VoteCast
 from paxos_des.report.charts.drawing import Drawing
@@ -74,6 +76,27 @@ def test_reported_votes_fill_the_table_of_the_violated_slot(slot, open_page):
         ["9", "x", "x", "", "chosen"],
         ["10", "", "promise", "y", ""],
     ]
+
+
+def test_many_nodes_get_a_row_each_with_attributes_before_local_variables(open_page):
+    html = cached_page_of(shrunk_run("guide-slot-0"))
+    page = open_page(html, viewport={"width": 1400, "height": 900})
+    rows = page.locator("#lanes > div:visible").all()
+
+    assert len(rows) >= 5
+    for row in rows:
+        is_variable = ["'s " in line for line in row.locator(".line").all_inner_texts()]
+        assert row.bounding_box()["width"] > 600
+        assert is_variable == sorted(is_variable) != [True] * len(is_variable)
+    expect(page.locator("#lanes p")).to_be_in_viewport(ratio=0.99)
+
+
+def test_the_diagram_opens_at_the_violated_slot(open_page):
+    page = open_page(cached_page_of(shrunk_run("pipelined.first-vote")))
+    rows = " ".join(page.locator("#rows .words").all_inner_texts())
+
+    expect(page.locator("#mode option:checked")).to_contain_text("slot 0:")
+    assert set(re.findall(r"slot=(\d), value", rows)) == {"0"}
 
 
 def test_a_click_on_the_overview_goes_to_that_moment(open_page):

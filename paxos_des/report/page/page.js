@@ -12,6 +12,7 @@ const MANY_STEPS = 30; // from here on, the list can be shortened
 const STEPS_SHOWN = 600;
 const PARTS_IN_ROW = 12; // of a text; the line above the diagram has all of it
 const NARROW_TABLE = 3; // columns; with more, their names are short
+const READABLE_LANE = 16; // rem, or about 30 characters
 const MANY_ROWS = 400; // a longer diagram is printed only where it is scrolled to
 
 let page; // the data
@@ -61,6 +62,7 @@ const table = () => run.tables[key(focus)] || { rounds: [], columns: [], cells: 
 /** Return the events that the diagram can show, by its mode. */
 function eventsOf(mode) {
   if (mode === "led") return run.led;
+  if (mode === "violated") return run.ofViolatedSlot;
   if (mode === "all") return Array.from({ length: run.size }, (_, i) => i);
   const found = new Set(run.slots[key(focus)] || []);
   for (const round of table().rounds) {
@@ -280,20 +282,28 @@ function linesOf(text) {
   return lines.filter((line) => line.length);
 }
 
+const laneTitle = (node) => element("b", "", isSlim(node) ? shortName(node) : laneName(node));
+
 function showLanes() {
-  byId("lanes").replaceChildren(...lanes.map((node) => {
-    const lane = element("div", isSlim(node) ? "slim" : "", element("b", "", isSlim(node) ? shortName(node) : laneName(node)));
+  const panel = byId("lanes");
+  panel.replaceChildren(...lanes.map((node) => {
+    const lane = element("div", isSlim(node) ? "slim" : "", laneTitle(node));
     lane.title = nodeName(node);
-    lane.style.width = `${widthOf(node)}px`;
+    if (!isListed) lane.style.width = `${widthOf(node)}px`;
     for (const [line, isNew] of stateOf(node)) {
       const text = element("span", isNew ? "line new" : "line", ...line.map(shown));
       lane.append(text);
     }
     return lane;
   }));
-  byId("lanes").tabIndex = byId("lanes").scrollHeight > byId("lanes").clientHeight ? 0 : -1;
-  const change = byId("lanes").querySelector(".new");
-  if (change) byId("lanes").scrollTop = change.offsetTop - byId("lanes").clientHeight / 2;
+  if (isListed) {
+    const titles = lanes.map(laneTitle);
+    titles.forEach((title, place) => { title.style.width = `${widthOf(lanes[place])}px`; });
+    panel.append(element("p", "", ...titles));
+  }
+  panel.tabIndex = panel.scrollHeight > panel.clientHeight ? 0 : -1;
+  const change = panel.querySelector(".new");
+  if (change) panel.scrollTop = isListed ? change.parentNode.offsetTop : change.offsetTop - panel.clientHeight / 2;
 }
 
 let lanes = [];
@@ -301,6 +311,7 @@ let laneWidth = 0;
 let lanesWidth = 0;
 let centres = new Map(); // of the lanes, by node
 let isStacked = false; // there is no room beside the arrows, so the words are below them
+let isListed = false; // the lanes are too narrow for attributes, so each node gets a row instead
 const isClient = (node) => nodeName(node).startsWith("client-") || nodeName(node) === "nemesis"; // little state
 const isSlim = (node) => isStacked && isClient(node);
 const widthOf = (node) => (isSlim(node) ? 1.6 * rem : isClient(node) ? Math.min(laneWidth, 5.5 * rem) : laneWidth);
@@ -325,7 +336,9 @@ function findLanes() {
   lanesWidth = 0;
   centres = new Map(lanes.map((node) => [node, (lanesWidth += widthOf(node)) - widthOf(node) / 2]));
   byId("diagram").style.setProperty("--lanes", `${lanesWidth}px`);
+  isListed = page.attributes && isStacked && laneWidth < READABLE_LANE * rem;
   byId("diagram").classList.toggle("stacked", isStacked);
+  byId("diagram").classList.toggle("listed", isListed);
   byId("diagram").classList.toggle("tight", laneWidth < 5.5 * rem);
 }
 
@@ -483,7 +496,7 @@ function showItems() {
   items = [];
   let next = 0;
   for (const row of [...events, run.size]) {
-    if (row > next && byId("mode").value !== "slot") { // between those of a slot are other slots'
+    if (row > next && !["slot", "violated"].includes(byId("mode").value)) { // between those of a slot are other slots'
       if (unfolded.has(next)) for (let i = next; i < row; i++) items.push(i);
       else items.push([next, row - 1]);
     }
@@ -632,6 +645,9 @@ function showSlot(slot) {
   const modes = [["all", `all ${size} events`]];
   if (run.slots[key(slot)] && !page.attributes) modes.unshift(["slot", `slot ${slot}`]);
   if (run.led.length) modes.unshift(["led", `what led to it: ${run.led.length} of ${size} events`]);
+  if (run.violatedSlot && slot === run.focus) {
+    modes.unshift(["violated", `${run.violatedSlot}: ${run.ofViolatedSlot.length} of ${size} events`]);
+  }
   byId("mode").replaceChildren(...modes.map(([value, text]) => new Option(text, value)));
   drawMap();
   showSteps();

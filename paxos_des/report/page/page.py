@@ -5,7 +5,8 @@ together with its script and style. All texts are in tables, as lists of strings
 nothing that a protocol names can be taken for markup.
 
 Node attributes appear above the diagram, unless they are empty, constant or named with a leading
-underscore. Long lists show at most their last 16 items. `↺` marks a message from a node to itself.
+underscore. The local variables of processes come last. Long lists show at most their last 16
+items. `↺` marks a message from a node to itself.
 
 In the ballot table, promises that cover all slots appear only for the slot that is shown first.
 
@@ -216,6 +217,9 @@ class _Encoder:
             if story.led:
                 rows_of_steps = (moment.row for moment in told.moments if moment.call)
                 runs[0]["led"] = deltas(sorted({*story.led, *rows_of_steps}))
+            if story.violated_slot is not None:
+                runs[0]["violatedSlot"] = describe_slot(story.violated_slot)
+                runs[0]["ofViolatedSlot"] = sorted(_rows_of_violated_slot(told, story))
         if outcome_of(story.run) != outcome_of(run):
             runs[0]["head"] = self.text((_NOT_REPRODUCIBLE,))
         for number, one in others.items():
@@ -383,6 +387,17 @@ def _slot_name(slot: object) -> int | str | None:
     if slot is None or (isinstance(slot, int) and 0 <= slot < MAPPED_SLOTS_MAX):
         return slot
     return describe_slot(slot).removeprefix("slot ")
+
+
+def _rows_of_violated_slot(told: Explanation, story: Story) -> set[int]:
+    """Return the rows of a summary, and those of a custom protocol's messages for its slot."""
+    rows = {moment.row for moment in told.moments} | set(map(story.row_of, story.evidence))
+    rows.update(step.row for step in story.steps if step.kind.endswith("broken"))
+    slot_steps = told.found and told.found.slot_steps
+    for call in story.recorder.calls if slot_steps else ():
+        if slot_steps and slot_steps.is_for_slot(call.message_id):
+            rows.add(story.row_of(call.event))
+    return rows
 
 
 def _charts(story: Story, width: int) -> Iterator[str]:

@@ -17,12 +17,13 @@ from paxos_des.report.snapshots import (
     Copier,
     ObjectCopy,
     is_same,
+    is_variable,
     node_attributes,
     stored_name,
 )
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.steps.node_states import Attributes, NodeState
-from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
+from paxos_des.report.story.recorder import STATUS, AttributeChange, Line, Recorder
 from paxos_des.report.value_text import KnownTexts, describe_data
 
 
@@ -33,6 +34,7 @@ class _Attribute(Struct, frozen=True):
 
 
 _TEXTS_MAX = 10_000  # or a long run would keep all its snapshots alive
+_RECORD_MAX = 4  # an object with more fields is no ballot or log entry
 _NOTHING = _Attribute()
 _COLLECTIONS = list, dict, ObjectCopy
 
@@ -77,12 +79,19 @@ class AttributeRecorder(Recorder):
                 self.differences.append(
                     AttributeChange(self._since, node.name, updates, remarks, is_restart)
                 )
-        # Collections come last: they would push terms and roles out of view.
-        names = sorted(new, key=lambda name: isinstance(new[name].value, _COLLECTIONS))
-        lines = [
-            f"{name} = {new[name].text}" for name in names if new[name].text and name[0] != "_"
-        ]
+        # Collections would push terms and roles out of view, and local variables would push both.
+        shown = [part for name, one in new.items() for part in self._parts(name, one)]
+        shown.sort(key=lambda it: (is_variable(it[0]), isinstance(it[1].value, _COLLECTIONS)))
+        lines = [f"{name} = {one.text}" for name, one in shown if one.text and name[0] != "_"]
         return tuple((line, None) for line in (*lines, *map(str, threads)))
+
+    def _parts(self, name: str, attribute: _Attribute) -> list[tuple[str, _Attribute]]:
+        """Split an object with many fields, such as a wrapped SimPy model, into its public ones."""
+        value = attribute.value
+        if type(value) is not ObjectCopy or len(value.fields) <= _RECORD_MAX or is_variable(name):
+            return [(name, attribute)]
+        public = ((field, one) for field, one in value.fields.items() if field[:1] != "_")
+        return [(f"{name}.{field}", self._read(one, _NOTHING)) for field, one in public]
 
     def _values_of(self, node: Node, old: dict[str, _Attribute]) -> Attributes:
         """Return a snapshot of a node, and remove from the `old` values the variables of functions
@@ -111,13 +120,18 @@ class AttributeRecorder(Recorder):
         return [f"{one.subject} continues" for one in before if one not in now]
 
     def constant_lines(self) -> frozenset[str]:
-        """Return what all nodes know all the time, except where their threads are."""
-        states = [
-            {words for words, _ in change.lines if not words.startswith("thread ")}
-            for change in self.changes
-            if change.lines and group_of(change.node) != "client"
-        ]
-        return frozenset(set.intersection(*states)) if states else frozenset()
+        """Return what all nodes of a group know all the time, except where their threads are."""
+        states = defaultdict[str, list[set[str]]](list)
+        for change in self.changes:
+            lines = {words for words, _ in change.lines if not words.startswith("thread ")}
+            lines.difference_update(STATUS.values())  # a node that is down has no attributes
+            if lines and group_of(change.node) != "client":
+                states[group_of(change.node)].append(lines)
+        constant, varying = set[str](), set[str]()
+        for of_group in states.values():
+            constant |= (common := set.intersection(*of_group))
+            varying |= set.union(*of_group) - common
+        return frozenset(constant - varying)
 
     def _read(self, copy: object, old: _Attribute) -> _Attribute:
         if is_same(copy, old.value):
