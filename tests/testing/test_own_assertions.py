@@ -1,5 +1,6 @@
 """A test that fails by its own assertion gets a small example that fails it, and a file."""
 
+import re
 from itertools import zip_longest
 from unittest import TestCase
 
@@ -133,6 +134,8 @@ def test_the_example_is_small_fails_the_test_and_is_saved(scenario, holds, numbe
     (file,) = tmp_path.glob("*.json*")
     assert file.name in notes
     if run.violations:
+        for name, value in re.findall(r"(?m)(?:^|; )([A-Z]) = (.*?)(?=; [A-Z] = |$)", notes):
+            notes = re.sub(rf"\b{name}\b", value, notes)  # the summary abbreviates long values
         assert Failure.load(file).replay().first_violation.message in notes
     else:
         assert _run_of_trace(file, trust=False).digest == run.digest

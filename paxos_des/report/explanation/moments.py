@@ -11,9 +11,9 @@ from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.trail_text import TrailWriter
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.layout import wrap_line
-from paxos_des.report.slot_values import SlotValues
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import Step
+from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.story.story import Story
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration

@@ -11,11 +11,11 @@ from typing import Any
 from paxos_des.names import NodeId
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import describe_slot
-from paxos_des.report.slot_values import SlotValues
 from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
 from paxos_des.report.steps.store_gets import UnclaimedItem
 from paxos_des.report.story.changes import whole_message
+from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import (
     DATA_MAX,

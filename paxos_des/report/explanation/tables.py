@@ -11,9 +11,9 @@ from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.selection import proves
-from paxos_des.report.slot_values import SlotValues
 from paxos_des.report.story.changes import first_lines
 from paxos_des.report.story.reader import ROUNDS_MAX, Reader
+from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.story.story import SLOT_CHECKS, Story
 from paxos_des.report.story.vote_reader import VoteReader, violated_slot
 from paxos_des.report.timeline import timeline

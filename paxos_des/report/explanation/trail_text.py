@@ -9,10 +9,10 @@ from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.ranking import counted_steps
 from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.vote_trail import VoteTrail, reports_before
-from paxos_des.report.slot_values import SlotValues
 from paxos_des.report.snapshots import ABSENT, is_same, is_variable, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.changes import first_lines
+from paxos_des.report.story.slot_values import SlotValues
 
 _OTHER_SLOTS_MAX = 4  # more would not fit on the line
 

@@ -11,7 +11,7 @@ from report.shrunk_runs import shrunk_run
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos.mutants.mutant import schedule_path
-from paxos_des.report.slot_values import SlotValues
+from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.value_text import describe_data
 from paxos_des.search import Failure
 
