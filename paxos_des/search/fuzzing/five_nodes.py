@@ -5,7 +5,7 @@ Some bugs need five nodes (with three, a fast quorum is all of them), and some n
 the verdict, and take no seed from the search. A search of the preset with `nodes` set to the same
 size reproduces them.
 
-Each size takes a ninth of the events. `fuzz --json` reports these runs under `advisory`.
+The `mix` sets their share of the work. `fuzz --json` reports these runs under `advisory`.
 """
 
 from contextlib import suppress
@@ -16,14 +16,11 @@ from paxos_des.cluster.attempt import Attempt
 from paxos_des.errors import NotSimulatedError, ScenarioError
 from paxos_des.scenario.groups import declared_sizes
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.fuzzing.strategies.coverage_guided import START_EVENTS, CoverageGuided
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.mix import OPENING, WEIGHTS, work_of
 
 FIVE = 5
 ADVISORY_SIZES = (FIVE, 4)
-OTHER_WORK = 7
-"""The schedules of the search get this many times as many events as each advisory size."""
-FIRST_AFTER = 8
-"""So many seeds of a search come before the first such run. They find the easy bugs."""
 POOLED_SEEDS = 128
 """Shorter rounds pool their advisory runs. Each size takes its own round, to spread the load."""
 
@@ -79,7 +76,7 @@ class AdvisoryRuns:
         rounds = max(1, POOLED_SEEDS // len(seeds)) if earlier_seeds >= POOLED_SEEDS else 1
         has_turn = (earlier_seeds // len(seeds) - self.nodes - 1) % rounds == 0
         self._shares = rounds if has_turn else 0
-        self._due_from = seeds.start + (0 if earlier_seeds else FIRST_AFTER)
+        self._due_from = seeds.start + (0 if earlier_seeds else OPENING)
         self._strategy.start_round()
         self._first_seed = self._next_seed = seeds.start
         self._events_owed = 0  # to these runs
@@ -88,7 +85,7 @@ class AdvisoryRuns:
     def is_due(self, seed: int, attempt: Attempt) -> bool:
         """Count a schedule of the search, and return whether a run follows it."""
         self._is_over |= attempt.violation is not None
-        self._events_owed += self._shares * (START_EVENTS + attempt.steps)
+        self._events_owed += self._shares * WEIGHTS["advisory size"] * work_of(attempt)
         return not self._is_over and self._events_owed > 0 and seed >= self._due_from
 
     def run(self, after_seed: int) -> AdvisoryViolation | None:
@@ -102,7 +99,7 @@ class AdvisoryRuns:
         except NotSimulatedError:  # only a search that needs this part of a library says so
             self._is_over = True
             return None
-        self._events_owed -= OTHER_WORK * (START_EVENTS + attempt.steps)
+        self._events_owed -= WEIGHTS["usual size"] * work_of(attempt)
         if (violation := attempt.violation) is None:
             return None
         self._is_over = True

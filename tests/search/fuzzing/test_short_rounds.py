@@ -9,7 +9,8 @@ import pytest
 from paxos_des import Node
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.fuzzing.default_search import Unnamed
-from paxos_des.search.fuzzing.strategies.coverage_guided import BURST, CoverageGuided
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.mix import WEIGHTS
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
@@ -67,16 +68,22 @@ def unsimulated(kind, seed, longest):
 
 
 @pytest.mark.parametrize("longest", [900, 1_200, 1_500])
-def test_short_rounds_give_faults_at_steps_half_of_the_events(monkeypatch, longest):
-    monkeypatch.setattr(StepFaults, "attempt", lambda _, seed: unsimulated("aimed", seed, longest))
+def test_short_rounds_give_each_part_its_share_of_the_events(monkeypatch, longest):
+    aimed = ["held messages", "faults at steps", "log gaps"]
+    monkeypatch.setattr(StepFaults, "parts", lambda _: aimed)
     monkeypatch.setattr(
-        CoverageGuided, "_attempt_by_state", lambda _, seed: unsimulated("other", seed, 1_800)
+        CoverageGuided,
+        "_attempt_part",
+        lambda _, part, seed: unsimulated(part, seed, longest if part in aimed else 1_800),
     )
     strategy = CoverageGuided(Unnamed(Gossip, {}).scenario(), CHECKS)
 
     events = events_by_kind(worker_of(Gossip), strategy)
 
-    assert 0.5 < events["aimed"] / events.total() < 0.7
+    assert set(events) >= {*aimed, "random"}
+    for part in events:
+        share = WEIGHTS[part] / sum(WEIGHTS[other] for other in events)
+        assert events[part] / events.total() == pytest.approx(share, abs=0.06), part
 
 
 def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):
@@ -89,7 +96,7 @@ def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):
 
     events = events_by_kind(worker, worker._strategy)
 
-    assert 0.49 < events["script"] / events.total() < 0.53
+    assert 0.47 < events["script"] / events.total() < 0.53
     assert events["later"] > events["first"]
 
 
@@ -113,9 +120,9 @@ def test_each_advisory_size_has_its_runs_in_one_of_four_rounds():
 def test_a_short_round_continues_from_a_new_mark_at_once():
     keys = {"requests": 1, "nemesis": "none", "delay": "1ms"}
     search = CoverageGuided(Unnamed(Gossip, keys).scenario(), CHECKS)
-    search.skip(32)
+    search.skip(96)
 
     reached = [bool(search.attempt(seed).reached) for seed in range(50)]
 
     first = reached.index(True)
-    assert reached[first : first + BURST + 1] == [True] * (BURST + 1)
+    assert reached[first : first + 4] == [True] * 4

@@ -36,15 +36,14 @@ class Branching:
     """Runs seeds, and remembers how to reach each mark."""
 
     def __init__(self, checks: tuple[str, ...]) -> None:
-        self._checks, self._runs = checks, 0
+        self._checks = checks
+        self.runs = 0  # including those of earlier rounds, so a round's first visit is rare
         self.routes: dict[str, Route] = {}
 
-    def continue_rare(self, seed: int) -> Attempt | None:
-        """Continue from the rarest mark; return None if none is rare."""
+    def rare_route(self) -> Route | None:
+        """Return the route to the rarest mark, or None if no mark is rare."""
         route = min(self.routes.values(), key=lambda one: one.visits, default=None)
-        if route is None or route.visits * RARE_ONE_IN >= self._runs:
-            return None
-        return self.continue_from(route, seed)
+        return route if route and route.visits * RARE_ONE_IN < self.runs else None
 
     def continue_from(self, route: Route, seed: int) -> Attempt:
         route.visits += 1
@@ -61,7 +60,7 @@ class Branching:
                 cluster.env.call_at(time_us, partial(use_random, cluster), SeededRandom(other))
 
         attempt = RandomDelays(scenario, self._checks).attempt(seed, extend)
-        self._runs += 1
+        self.runs += 1
         # Continuing a failure finds it again. Branches of branches add up bad luck, until a
         # correct protocol misses a deadline.
         if attempt.violation is None and not (branches and has_deadline(scenario)):

@@ -31,13 +31,17 @@ class Aim(NamedTuple):
     is_alone: bool = False  # the run has no other rules
 
 
+NO_AIM = Aim({}, {})
+
+
+def early_steps(steps: Iterable[StepType]) -> list[StepType]:
+    return [step for step in steps if step[1].endswith(EARLY)]
+
+
 def aim_at_early_sends(
-    scenario: Scenario, may_vary: Container[str], steps: Iterable[StepType], random: Random
+    scenario: Scenario, may_vary: Container[str], early: list[StepType], random: Random
 ) -> Aim:
-    """Return crashes at some early steps, for half of the runs of a protocol that has any."""
-    early = [step for step in steps if step[1].endswith(EARLY)]
-    if not early or random.chance(2):
-        return Aim({}, {})
+    """Return crashes at some of the `early_steps`."""
     inputs = [step for step in early if step[1] == EARLY_INPUT]
     is_at_input = bool(inputs) and not random.chance(AFTER_SEND_ONE_IN)
     if is_at_input:

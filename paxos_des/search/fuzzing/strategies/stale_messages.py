@@ -5,6 +5,7 @@ the node crashes briefly. The same may happen to the receiver when it acts on th
 receiver is cut off, so that the others go on without knowing any of this.
 """
 
+from collections.abc import Container
 from functools import partial
 
 from paxos_des.cluster.cluster import Cluster
@@ -28,6 +29,10 @@ DELAYS_LEFT = (0, 2, 2)
 """A node goes on for so many median delays before its crash: it may send messages to itself."""
 SLOWEST = (24, 50)
 """A stale message is slower than all but one in so many."""
+
+
+def may_be_stale(fault_kinds: Container[str], may_vary: Container[str]) -> bool:
+    return "crash" in fault_kinds and "partition" in fault_kinds and "delay" in may_vary
 
 
 class _SlowLink(SeededRandom):

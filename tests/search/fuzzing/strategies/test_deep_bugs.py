@@ -67,8 +67,6 @@ def test_a_node_is_often_cut_off_with_the_one_before_it():
     search, with_rival = StepFaults(ONCE, CHECKS), []
     for seed in range(60):
         faults = map(fault_of, search.try_short(seed).faults)
-        if search.has_shifted:  # such a run has no rules
-            continue
         sides = [one.groups[0] for one in faults if one.kind == "partition"]
         with_rival += [before[0] in after[1:] for before, after in pairwise(sides)]
 

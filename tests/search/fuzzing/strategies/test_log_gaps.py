@@ -89,6 +89,5 @@ def test_hypothesis_reaches_the_code_that_fills_a_gap():
 @pytest.mark.parametrize("keys", [{}, {"drop": 0}, {"transport": "ordered"}], ids=str)
 def test_only_links_that_may_lose_messages_get_gaps(keys):
     search = StepFaults(scenario_of("batched", **keys), CHECKS)
-    search.attempt(0)
 
-    assert search.had_gap == (not keys)
+    assert ("log gaps" in search.parts()) == (not keys)

@@ -13,7 +13,6 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.fuzzing.fuzz import fuzz
-from paxos_des.search.fuzzing.strategies import step_faults
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.testing import runs, scenarios
@@ -27,15 +26,14 @@ def scenario_of(acceptor=synod.Acceptor, proposer=synod.Proposer, **keys):
 
 
 @pytest.fixture
-def shifted_runs(monkeypatch):
-    monkeypatch.setattr(step_faults, "SHIFTING_ONE_IN", 1)
-
+def shifted_runs():
     def generate(scenario, seeds):
         search = StepFaults(scenario, CHECKS)
         for number in range(seeds):
-            short = search.try_short(number)
-            if search.has_shifted:
-                yield number, short
+            if "shifting quorums" in search.parts():
+                yield number, search.try_shifting(number)
+            else:
+                search.try_short(number)
 
     return generate
 

@@ -34,7 +34,7 @@ def paxos(*kinds, nemesis=(), **keys):
 
 def short_runs(scenario, count):
     search = StepFaults(scenario, CHECKS)
-    return [search.try_short(one) for one in range(count)]
+    return [(search.try_slow if one % 4 == 3 else search.try_short)(one) for one in range(count)]
 
 
 def spans(short, kinds=None):
@@ -98,8 +98,7 @@ def test_a_leader_is_mostly_cut_off_with_one_acceptor_and_may_restart_meanwhile(
     search, companions, restarts = StepFaults(scenario, CHECKS), [], set()
     for number in range(60):
         leader = None
-        faults = list(map(fault_of, search.try_short(number).faults))
-        for fault in [] if search.has_shifted else faults:
+        for fault in map(fault_of, search.try_short(number).faults):
             if fault.kind == "partition" and fault.groups[0][0].startswith("proposer"):
                 leader, *others = fault.groups[0]
                 companions.append([name.partition("-")[0] for name in others])
