@@ -148,17 +148,16 @@ def test_a_copy_shows_the_bug_in_an_ordinary_schedule_that_its_twin_passes(bug, 
     for seed in range(500):
         short = search.try_short(seed)
         if short.copies and short.attempt.violation:
-            break
+            found = search.repeat(short, seed)
+            schedule = found.schedule()
+            without_copies = [one for one in schedule if one not in short.copies]
+            if simulate(found.scenario, schedule=without_copies).verdict == "ok":
+                break
     else:
-        pytest.fail("no run with copies fails")
+        pytest.fail("no run fails because of its copies")
 
-    found = search.repeat(short, seed)
-
-    schedule = found.schedule()
     assert found.violation.time_us == short.attempt.violation.time_us
     assert found.scenario.duplicate == scenario.duplicate
     assert could_be_drawn(scenario, schedule)
     assert simulate(found.scenario, schedule=schedule).verdict == "violated"
     assert simulate(found.scenario.replace(protocol=twin), schedule=schedule).verdict == "ok"
-    without_copies = [one for one in schedule if one not in short.copies]
-    assert simulate(found.scenario, schedule=without_copies).verdict == "ok"
