@@ -5,8 +5,10 @@ import re
 from shell import ROOT, in_process
 
 from paxos_des import Scenario, simulate
+from paxos_des.checks import CHECKS
 from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import Fault
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 
 
 def test_only_faults_of_the_schedule_that_have_begun_count():
@@ -21,9 +23,15 @@ def test_only_faults_of_the_schedule_that_have_begun_count():
 
 def test_faults_at_steps_are_listed_as_injected():
     raft = f"{ROOT}/experiments/raft/raft.py:Raft"
+    search = CoverageGuided(Scenario.named("own").replace(protocol=raft), CHECKS)
+    seed = next(
+        seed
+        for seed in range(100)
+        if search.attempt(seed).in_full and search.part == "faults at steps"
+    )
 
     _, printed, _ = in_process(
-        "run", "own", "--protocol", raft, "--seed=17", "--strategy=coverage-guided"
+        "run", "own", "--protocol", raft, f"--seed={seed}", "--strategy=coverage-guided"
     )
 
     assert re.search(r"^injected +\d", printed, re.MULTILINE)

@@ -83,7 +83,8 @@ def test_a_write_lost_to_faults_at_steps_is_lost_again_by_its_schedule(tmp_path)
     protocol = edited(tmp_path / "no_model.py", EARLY_REPLY, ("model = key_value_store", ""))
     search = StepFaults(Scenario.named("own").replace(protocol=protocol), CHECKS)
 
-    found = next(attempt for attempt in map(search.attempt, range(100)) if attempt.lost_write)
+    attempts = (search.attempt_part("slow faults", seed) for seed in range(100))
+    found = next(attempt for attempt in attempts if attempt.lost_write)
 
     assert simulate(found.scenario, schedule=found.schedule()).lost_write == found.lost_write
 
