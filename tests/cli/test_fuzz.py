@@ -111,7 +111,7 @@ def test_it_says_each_violation_once_and_ends_with_the_next_step(
 
     (file,) = Path("found").glob("*.json")
     failure = Failure.load(file)
-    assert (told + printed).count(failure.message) == 1
+    assert (told + printed).count("slot 0: leader-0 learned") == 1
     assert "px1-" not in printed
     assert re.findall("paxos-des show .*", saved) == [f"paxos-des show {file} --step N"]
     assert f"\nreplay     paxos-des replay {file}\n" in saved

@@ -213,7 +213,11 @@ class DeletesPromiseFirst(Acceptor):
 
 
 def test_a_lost_promise_is_not_excused_because_no_law_has_noticed_it():
-    report = fuzz(protocol=DeletesPromiseFirst, seeds=45, shrink=False)
+    # Each search is too short for a safety invariant to fail too, and most find nothing.
+    searches = (range(first, first + 45) for first in range(500, 3_000, 100))
+    reports = (fuzz(protocol=DeletesPromiseFirst, seeds=seeds, shrink=False) for seeds in searches)
+
+    report = next(report for report in reports if report.bugs)
 
     assert (report.bugs[0].failure.check, report.safety.verdict) == ("durability", "ok")
     assert "which is a bug unless" in report.about_safety

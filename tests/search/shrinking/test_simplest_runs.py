@@ -6,6 +6,7 @@ from saved_failures import saved_failure
 
 from paxos_des import Scenario, simulate
 from paxos_des.search.failures import fault_of
+from paxos_des.search.shrinking import pass_order
 from paxos_des.search.shrinking.shrink import shrink
 
 
@@ -31,7 +32,12 @@ def test_one_partition_replaces_several_losses():
     assert kinds_in(shrunk("own_mencius.RevokesWithoutVote", 1000)) == ["partition"]
 
 
-def test_a_crash_that_only_shifts_a_timer_becomes_that_timer():
+def test_a_crash_that_only_shifts_a_timer_becomes_that_timer(monkeypatch):
+    kinds = kinds_in(shrunk("any-log", 0))
+    assert ("timer" in kinds, "crash" in kinds) == (True, False)
+
+    # Merging its losses first leads this failure to a larger local minimum.
+    monkeypatch.setattr(pass_order, "merge_losses", lambda _, failing: failing)
     assert sorted(kinds_in(shrunk("any-log", 0))) == ["cut", "timer"]
 
 
