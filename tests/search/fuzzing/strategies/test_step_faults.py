@@ -168,16 +168,27 @@ def test_correct_protocols_with_long_timeouts_pass_a_search(protocol, nodes):
 def test_the_default_search_finds_a_bug_at_steps_and_its_twin_passes():
     (bug,) = fuzz(OLD_TERM, range(200), max_failures=1, shrink=False).bugs
     failure = bug.as_found
-    assert any(one.key.kind == "fault" for one in failure.schedule)
-    assert any(", isolate " in one for one in failure.words().overrides)
     fixed = failure.scenario.replace(protocol=RAFT.protocol)
     assert simulate(fixed, schedule=failure.schedule).verdict == "ok"
 
 
+def failures_with_rules(scenario):
+    search = StepFaults(scenario, CHECKS)
+    attempts = (search.attempt_part("faults at steps", seed) for seed in range(300))
+    return (attempt for attempt in attempts if attempt.violation)
+
+
+@pytest.mark.quality
+def test_a_failure_at_steps_lists_its_faults():
+    found = next(failures_with_rules(OLD_TERM))
+    failure = Failure.of(found.scenario, found.schedule(), found.violation.check)
+    assert any(one.key.kind == "fault" for one in failure.schedule)
+    assert any(", isolate " in one for one in failure.words().overrides)
+
+
 @pytest.mark.quality
 def test_shrinking_finds_a_shorter_run_with_faults_at_the_same_steps():
-    search = StepFaults(OLD_TERM, CHECKS)
-    found = next(it for it in map(search.attempt, range(300)) if it.violation and it.steps > 400)
+    found = next(it for it in failures_with_rules(OLD_TERM) if it.steps > 400)
     shrunk = shrink(
         Failure.of(found.scenario, found.schedule(), found.violation.check), runs_max=300
     )
