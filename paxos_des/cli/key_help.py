@@ -8,7 +8,7 @@ import inspect
 from itertools import pairwise
 from typing import NamedTuple
 
-from paxos_des.scenario.acceptor_counts import ACCEPTOR_KEYS
+from paxos_des.scenario.acceptor_counts import ROLE_KEYS
 from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 
@@ -53,7 +53,7 @@ def described_keys() -> dict[str, KeyHelp]:
     paxos_texts = attribute_docs(paxos_settings)
     texts = attribute_docs(CommonKeys) | paxos_texts
     return {
-        key: KeyHelp(default, texts[name], name in paxos_texts and key not in ACCEPTOR_KEYS)
+        key: KeyHelp(default, texts[name], name in paxos_texts and key not in ROLE_KEYS)
         for (key, default), name in zip(defaults.items(), fields, strict=True)
     }
 

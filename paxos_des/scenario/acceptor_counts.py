@@ -1,37 +1,142 @@
-"""Translates `acceptors` and `failed_acceptors` into the keys of a custom protocol.
+"""Translates the Paxos keys that count acceptors and leaders into the keys of a custom protocol.
 
 `acceptors=5` is short for `nodes.acceptor=5`, so the other groups keep their sizes. Only the
 translation is stored and saved.
 """
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from itertools import permutations
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.keys import parse_keys
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
+from paxos_des.support.text import warn_about_input
+
+if TYPE_CHECKING:
+    from paxos_des.scenario.scenario import Scenario
 
 ACCEPTOR_KEYS = {"acceptors": "nodes", "failed_acceptors": "failed_nodes"}
+ROLE_KEYS = ACCEPTOR_KEYS | {"leaders": "nodes", "failed_leaders": "failed_nodes"}
 """Each Paxos key that also applies to a custom protocol, and the key that it stands for."""
 
+AS_SETTING = "--set {key}={value}"
+AS_VARY_OPTION = "--vary {key}={value}"
+AS_TOML = '"{key}" = {value}'
+AS_KEYWORD = '**{{"{key}": {value}}}'
+AS_ITEM = '"{key}": {value}'
+_ALTERNATIVES_MAX = 4
+"""More ways to assign groups to roles would not fit in a readable sentence."""
 
-def acceptor_group(groups: Collection[str]) -> str | None:
-    """Return the only group, or the one that is named after acceptors; None if there is neither."""
-    if "acceptor" in groups:
-        return "acceptor"
-    candidates = [group for group in groups if len(groups) == 1 or "acceptor" in group]
+
+class WrittenCount(NamedTuple):
+    """The value of one of the `ROLE_KEYS`, and the syntax in which the user gave it."""
+
+    value: object
+    syntax: str
+
+    def with_key(self, key: str) -> str:
+        value = self.value
+        if self.syntax == AS_VARY_OPTION and isinstance(value, list):
+            value = ",".join(map(str, value))
+        return self.syntax.format(key=key, value=value)
+
+
+Counts = dict[str, WrittenCount]
+
+
+class UnclearRoleError(ScenarioError):
+    """Some keys count a role that none of a protocol's groups is named after."""
+
+    groups: Collection[str]
+    counts: Counts
+
+
+def written_counts(keys: Mapping[str, object], syntax: str) -> Counts:
+    return {key: WrittenCount(keys[key], syntax) for key in ROLE_KEYS if key in keys}
+
+
+def _role_of(key: str) -> str:
+    return key.removeprefix("failed_").removesuffix("s")
+
+
+def counted_group(groups: Collection[str], key: str) -> str | None:
+    """Return the group that one of the `ROLE_KEYS` counts, or None if that is unclear.
+
+    If there is only one group, all its nodes are acceptors, but they need not all be leaders.
+    """
+    role = _role_of(key)
+    if role in groups:
+        return role
+    is_only_group = len(groups) == 1 and key in ACCEPTOR_KEYS
+    candidates = [group for group in groups if is_only_group or role in group]
     return candidates[0] if len(candidates) == 1 else None
 
 
-def acceptors_of(groups: Collection[str], key: str, where: str = "") -> str:
-    """Return the group that one of the `ACCEPTOR_KEYS` counts, or raise a ScenarioError."""
-    if group := acceptor_group(groups):
-        return group
-    others = " or ".join(f"{ACCEPTOR_KEYS[key]}.{group}" for group in groups)
-    found = f"the groups {', '.join(groups)} (use {others})"
-    raise ScenarioError(mismatch(where + key, "a protocol with a group named 'acceptor'", found))
+def require_roles(groups: Collection[str], counts: Counts) -> None:
+    """Raise one error that replaces all the keys for which a protocol has no group."""
+    unclear = {key: counts[key] for key in counts if counted_group(groups, key) is None}
+    if not unclear:
+        return
+    keys = " and ".join(unclear)
+    if len(groups) == 1:
+        problem = (
+            f"all nodes are in one group, so remove {keys} (nodes and failed_nodes count them)"
+        )
+    else:
+        roles = " and the ".join(dict.fromkeys(f"{_role_of(key)}s" for key in unclear))
+        problem = (
+            f"cannot tell which nodes are the {roles}; "
+            f"replace {keys} with {_replacements(groups, unclear)}"
+        )
+    error = UnclearRoleError(problem)
+    error.groups, error.counts = groups, unclear
+    raise error from None
+
+
+def _replacements(groups: Collection[str], counts: Counts) -> str:
+    """Return the same counts as keys of a custom protocol, once for each way to assign groups."""
+    roles = list(dict.fromkeys(_role_of(key) for key in counts if not counted_group(groups, key)))
+    taken = [counted_group(groups, key) for key in ROLE_KEYS]
+    are_options = all(count.syntax.startswith("--") for count in counts.values())
+    alternatives = []
+    for chosen in permutations([group for group in groups if group not in taken], len(roles)):
+        assigned = dict(zip(roles, chosen, strict=True))
+        parts = []
+        for key, count in counts.items():
+            group = assigned.get(_role_of(key))
+            parts.append(count.with_key(f"{ROLE_KEYS[key]}.{group}" if group else key))
+        alternatives.append("`" + (" " if are_options else "` and `").join(parts) + "`")
+    if len(alternatives) > _ALTERNATIVES_MAX:
+        alternatives[_ALTERNATIVES_MAX:] = [f"another choice from {', '.join(groups)}"]
+    return ", or with ".join(alternatives)
+
+
+def warn_of_ignored_counts(
+    where: str, scenario: "Scenario", in_file: Mapping[str, object], later: Collection[str]
+) -> None:
+    """Warn that a file's counts do not apply to a protocol that the file does not name.
+
+    Released programs rely on a custom protocol ignoring the counts in a file for Paxos. `later` are
+    the keys that the user has set on top of the file.
+    """
+    groups, counts = scenario.definition.kinds, {}
+    tables = {key.partition(".")[0] for key in (*in_file, *later)}
+    for key, count in written_counts(in_file, AS_SETTING).items():
+        own, group = ROLE_KEYS[key], counted_group(groups, key)
+        is_replaced = key in later or own in tables
+        if count.value and not is_replaced and (group or len(groups) > 1):
+            actual = dict(getattr(getattr(scenario, own), "groups", ()))
+            if actual.get(group) != count.value:
+                counts[key] = count
+    if counts:
+        warn_about_input(
+            f"{where}: {' and '.join(counts)} {'has' if len(counts) == 1 else 'have'} no effect, "
+            "because the file does not name this protocol; name it there, or run the command "
+            f"with {_replacements(groups, counts)}"
+        )
 
 
 def with_own_counts(
@@ -41,29 +146,31 @@ def with_own_counts(
     failed: Mapping[str, int],
     where: str = "",
 ) -> dict[str, Any]:
-    """Return keys with whole `nodes` and `failed_nodes` tables instead of the `ACCEPTOR_KEYS`.
+    """Return keys with whole `nodes` and `failed_nodes` tables instead of the `ROLE_KEYS`.
 
     `sizes` and `failed` hold the counts that the protocol's `groups` have without these keys.
     """
-    others = dict(keys)
+    others = {key: keys[key] for key in keys if key not in ROLE_KEYS}
     inherited = {
         "nodes": {group: sizes.get(group, DEFAULT_NODES) for group in groups},
         "failed_nodes": {group: failed[group] for group in groups if group in failed},
     }
-    tables = {}
+    counts = {key: keys[key] for key in ROLE_KEYS if key in keys}
+    if counts:
+        counts = parse_keys(counts, where, protocol_named(DEFAULT_PROTOCOL).settings_type)
+        syntax = AS_SETTING if where == "--set " else AS_KEYWORD
+        require_roles(groups, written_counts(counts, syntax))
+    stated: dict[str, dict[Any, Any]] = {}
     if any(key.startswith("nodes.") for key in map(str, keys)):
-        tables["nodes"] = inherited["nodes"]  # a protocol among the same keys has no table yet
-    for key, own in ACCEPTOR_KEYS.items():
-        if key not in keys:
-            continue
-        group = acceptors_of(groups, key, where)
-        paxos_settings = protocol_named(DEFAULT_PROTOCOL).settings_type
-        count = parse_keys({key: others.pop(key)}, where, paxos_settings)[key]
-        stated = others.pop(own, {})
-        if not isinstance(stated, Mapping):
-            stated = {ONLY_GROUP: stated}
-        if keys.get(f"{own}.{group}", count) != count or stated.get(group, count) != count:
+        stated["nodes"] = {}  # a protocol among the same keys has no table yet
+    for key, count in counts.items():
+        own, group = ROLE_KEYS[key], counted_group(groups, key)
+        table = others.pop(own, stated.get(own, {}))
+        stated[own] = dict(table) if isinstance(table, Mapping) else {ONLY_GROUP: table}
+        if stated[own].setdefault(group, count) != count or (
+            keys.get(f"{own}.{group}", count) != count
+        ):
             found = "both with different counts"
             raise ScenarioError(mismatch(where + key, f"{key} or {own}", found))
-        tables[own] = {**inherited[own], **stated, group: count}
+    tables = {own: inherited[own] | table for own, table in stated.items()}
     return tables | others  # a key with a dot must come after its table

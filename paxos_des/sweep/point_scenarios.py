@@ -1,17 +1,18 @@
 """Gives every protocol in a sweep the same client, cluster size and failures.
 
 In a comparison, `acceptors` and `failed_acceptors` apply to a custom protocol unless `nodes` or
-`failed_nodes` gives it a count of its own. A parameter such as `params.election_timeout` applies to
-the protocols that declare it. A `client_routing` that the user chose is kept.
+`failed_nodes` gives it a count of its own. So do `leaders` and `failed_leaders`, if it has such a
+group. A parameter such as `params.election_timeout` applies to the protocols that declare it. A
+`client_routing` that the user chose is kept.
 """
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from paxos_des.errors import ScenarioError
+from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.names import did_you_mean, group_of
 from paxos_des.node.params import default_params
-from paxos_des.scenario.acceptor_counts import ACCEPTOR_KEYS, acceptor_group, acceptors_of
+from paxos_des.scenario.acceptor_counts import ACCEPTOR_KEYS, ROLE_KEYS, counted_group
 from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.incomplete import is_complete
 from paxos_des.scenario.node_params import check_params
@@ -32,9 +33,9 @@ def _given_sizes(common: Scenario, protocol: ProtocolDefinition) -> dict[str, in
 
 
 def check_changes(common: Scenario, changes: Mapping[str, Any], where: str) -> None:
-    """Check each value on its own. Any protocol may have acceptor counts."""
+    """Check each value on its own. Any protocol may have counts of roles."""
     others = dict(changes)
-    if counts := {key: others.pop(key) for key in ACCEPTOR_KEYS if key in others}:
+    if counts := {key: others.pop(key) for key in ROLE_KEYS if key in others}:
         Scenario().parse(counts, where)
     common.parse(others, where)
 
@@ -106,22 +107,31 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     if not protocol.kinds:
         return _completed(common, changes)
     if "failed_acceptors" in common.fields:
-        changes = _shared_counts(common, protocol, changes) | changes
+        shared = _shared_counts(common, protocol, changes)
+        changes = shared | _shared_leaders(common, protocol, changes) | changes
     if "acceptors" in changes and _keeps_own_size(common, protocol, changes):
         del changes["acceptors"]
     # As in Paxos, `failed_acceptors` adds to `failed_nodes`, but replaces its own earlier value.
     is_replaced = common.definition.kinds and "failed_acceptors" in common.given_keys
     failed = 0 if is_replaced else changes.pop("failed_acceptors", 0)
-    is_resized = "acceptors" in changes
+    is_resized = "acceptors" in changes or "leaders" in changes
     if "protocol" in changes and not is_resized and _sized_groups(common, protocol, changes):
         changes = {"nodes": _given_sizes(common, protocol)} | changes  # it may name only some
     scenario = _completed(common, changes)
     if not failed:
         return scenario
     counts = {group_of(names[0]): count for names, count in scenario.failed_groups}
-    group = acceptors_of(protocol.kinds, "failed_acceptors")
+    group = _acceptors_of(protocol, "failed_acceptors")
     counts[group] = max(failed, counts.get(group, 0))
     return scenario.replace(failed_nodes=counts)
+
+
+def _acceptors_of(protocol: ProtocolDefinition, key: str) -> str:
+    """Return the group that a key counts in one point, or raise a ScenarioError."""
+    if group := counted_group(protocol.kinds, key):
+        return group
+    found = f"the groups {', '.join(protocol.kinds)}"
+    raise ScenarioError(mismatch(key, "a protocol with a group named 'acceptor'", found))
 
 
 def _completed(common: Scenario, changes: dict[str, Any]) -> Scenario:
@@ -138,7 +148,7 @@ def _keeps_own_size(
     common: Scenario, protocol: ProtocolDefinition, changes: Mapping[str, Any]
 ) -> bool:
     """Return whether `nodes` has sized a compared protocol, so that `acceptors` does not."""
-    group = acceptors_of(protocol.kinds, "acceptors")
+    group = _acceptors_of(protocol, "acceptors")
     if "nodes" in changes or f"nodes.{group}" in changes:
         message = "acceptors and nodes both change the size of a custom protocol"
         raise ScenarioError(message)
@@ -163,7 +173,7 @@ def _shared_counts(
     if "failed_acceptors" in given and "failed_nodes" not in given:
         counts["failed_acceptors"] = common.failed_acceptors
     sized = _sized_groups(common, protocol, changes)
-    if (group := acceptor_group(protocol.kinds)) is None:
+    if (group := counted_group(protocol.kinds, "acceptors")) is None:
         if "acceptors" in given and not sized:
             counts["acceptors"] = common.acceptors
         for key, count in counts.items():
@@ -173,6 +183,20 @@ def _shared_counts(
         return {}
     if "acceptors" in given and group not in sized:
         counts["acceptors"] = common.acceptors
+    return counts
+
+
+def _shared_leaders(
+    common: Scenario, protocol: ProtocolDefinition, changes: Mapping[str, Any]
+) -> dict[str, int]:
+    """Return what `_shared_counts` does, for leaders. Many protocols have no such group."""
+    given = common.given_keys | {key.partition(".")[0] for key in changes}
+    counts: dict[str, int] = {}
+    if group := counted_group(protocol.kinds, "leaders"):
+        if "leaders" in given and group not in _sized_groups(common, protocol, changes):
+            counts["leaders"] = common.leaders
+        if "failed_leaders" in given and "failed_nodes" not in given:
+            counts["failed_leaders"] = common.failed_leaders
     return counts
 
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, short_repr
-from paxos_des.scenario.acceptor_counts import ACCEPTOR_KEYS, with_own_counts
+from paxos_des.scenario.acceptor_counts import ROLE_KEYS, with_own_counts
 from paxos_des.scenario.groups import usual_counts
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
@@ -101,8 +101,8 @@ class Fits:
 
 
 def _translated(keys: Keys) -> Keys:
-    """Translate a custom protocol's acceptor counts, so that a fitter draws no others."""
-    if "protocol" not in keys or ACCEPTOR_KEYS.keys().isdisjoint(keys):
+    """Translate a custom protocol's counts of roles, so that a fitter draws no others."""
+    if "protocol" not in keys or ROLE_KEYS.keys().isdisjoint(keys):
         return keys
     kinds = definition_of(Scenario().parse({"protocol": keys["protocol"]}, "")["protocol"]).kinds
     return with_own_counts(keys, kinds, usual_counts(kinds), {}) if kinds else keys
