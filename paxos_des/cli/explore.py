@@ -1,7 +1,9 @@
 """`paxos-des explore`: try every schedule of a small scope."""
 
+import os
 import sys
 from collections.abc import Sequence
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -15,14 +17,47 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import page_beside, save_with_test, scenario_of
 from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.errors import InputError
 from paxos_des.search.exploring import explore as search
+from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import replay_as_found
-from paxos_des.search.fuzzing.fuzz import with_free_file
-from paxos_des.search.fuzzing.worker import ShrinkReport
 from paxos_des.search.shrinking.shrink import shrink, signature
 
 TELL_EVERY_S = 5
 SHRINK_RUNS = 2_000
+
+
+class _StateCount:
+    """Reports the progress of a search, whose count of states restarts with each round."""
+
+    def __init__(self) -> None:
+        self._line = Progress("states")
+        self._states, self._has_restarted = 0, False
+
+    def show(self, states: int) -> None:
+        self._has_restarted |= states < self._states
+        self._states = states
+        text = f"{states:,} states"
+        if self._has_restarted:
+            text += " in this round (the search starts over when it finds more events to try)"
+        self._line.tell_every(TELL_EVERY_S, text)
+
+
+def _free_file(failure: Failure, folder: Path) -> Path:
+    """Return a file that holds no other failure, and whose name `fuzz` never uses."""
+    for number in count(1):
+        file = folder / f"{signature(failure)}-explored{f'-{number}' if number > 1 else ''}.json"
+        if not os.path.lexists(file) or _holds(file, failure):
+            break
+    return file
+
+
+def _holds(file: Path, failure: Failure) -> bool:
+    try:
+        saved = Failure.load(file)
+    except InputError:
+        return False
+    return (saved.digest, saved.check, saved.is_edited) == (failure.digest, failure.check, False)
 
 
 @quiet_nodes(keeps_breakpoints=True)
@@ -37,20 +72,14 @@ def explore(
 ) -> int:
     wanted = scenario_of(scenario, settings, protocol)
     is_set = any(one.partition("=")[0].strip() == "requests" for one in settings)
-    line = Progress("states")
-
-    def on_progress(states: int) -> None:
-        line.tell_every(TELL_EVERY_S, f"{states:,} states")
-
     if out is not None:
         out.mkdir(parents=True, exist_ok=True)  # refused before the search, not after it
     requests = wanted.requests if is_set else None
-    found = search(wanted, requests=requests, on_progress=on_progress, **limits)
+    found = search(wanted, requests=requests, on_progress=_StateCount().show, **limits)
     file = None
     if out is not None and found.failure is not None:
         failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
-        report = ShrinkReport(0, failure.check, signature(failure))
-        file = out / with_free_file(report, out).file
+        file = _free_file(failure, out)
         save_with_test(failure, file)
     if as_json:
         if file is not None:
