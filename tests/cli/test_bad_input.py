@@ -40,6 +40,7 @@ ARGUMENTS: list[tuple[str, tuple[str, ...]]] = [
     ("'--trace' requires an argument. Try 'paxos-des run --help'", ("run", "duel", "--trace")),
     ("unexpected extra argument (xxx", ("explore", "duel", "x" * 5_000)),
     ("missing argument FILE. Try 'paxos-des check --help'", ("check",)),
+    ("missing argument DIR. Try 'paxos-des init --help'", ("init",)),
     ("did you mean '2009'", ("run", "2010")),
     ("unknown scenario 'xxx", ("run", "x" * 5_000)),
     (r"unknown scenario 'a\nb'", ("run", "a\nb")),

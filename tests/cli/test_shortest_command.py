@@ -209,6 +209,13 @@ def test_run_omits_only_the_groups_that_learn_nothing(log):
     assert "acceptor-0 learned" not in printed
 
 
+@pytest.mark.parametrize("slot", [0, 1])
+def test_run_shows_the_value_of_a_single_decision(slot):
+    write(f"{NODE}class One(Node):\n    def on_start(self): self.learned({slot}, 'tea')\n")
+
+    assert "learned 1 value ('tea')" in in_process("run", "steady", "--protocol", "mine.py")[1]
+
+
 def rows_of_search(source, *options):
     write(NODE + source)
     return in_process("fuzz", "mine.py", "--seeds", "5", "--jobs", "1", "--no-shrink", *options)[1]
