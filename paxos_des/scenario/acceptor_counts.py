@@ -80,7 +80,7 @@ def require_roles(groups: Collection[str], counts: Counts) -> None:
     unclear = {key: counts[key] for key in counts if counted_group(groups, key) is None}
     if not unclear:
         return
-    keys = " and ".join(unclear)
+    keys = _listed(unclear)
     if len(groups) == 1:
         problem = (
             f"all nodes are in one group, so remove {keys} (nodes and failed_nodes count them)"
@@ -94,6 +94,11 @@ def require_roles(groups: Collection[str], counts: Counts) -> None:
     error = UnclearRoleError(problem)
     error.groups, error.counts = groups, unclear
     raise error from None
+
+
+def _listed(keys: Collection[str]) -> str:
+    *others, last = keys
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _replacements(groups: Collection[str], counts: Counts) -> str:
@@ -133,7 +138,7 @@ def warn_of_ignored_counts(
                 counts[key] = count
     if counts:
         warn_about_input(
-            f"{where}: {' and '.join(counts)} {'has' if len(counts) == 1 else 'have'} no effect, "
+            f"{where}: {_listed(counts)} {'has' if len(counts) == 1 else 'have'} no effect, "
             "because the file does not name this protocol; name it there, or run the command "
             f"with {_replacements(groups, counts)}"
         )

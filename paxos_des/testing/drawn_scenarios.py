@@ -14,6 +14,12 @@ from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck
 
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.acceptor_counts import (
+    AS_KEYWORD,
+    UnclearRoleError,
+    require_roles,
+    written_counts,
+)
 from paxos_des.scenario.edited_files import follow_edits
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.fitter import Fitter
@@ -85,8 +91,12 @@ def _draw_fitting(
     fits = current_tally().fits[tuple(drawn)]
     for _ in range(_DRAWS_MAX):
         values = {key: draw(strategy) for key, strategy in drawn.items()}
-        with untimed():
-            fitter = fits.add(fixed, values)
+        try:
+            with untimed():
+                fitter = fits.add(fixed, values)
+        except UnclearRoleError as error:  # its advice must keep the strategies, not one draw
+            require_roles(error.groups, written_counts({**fixed, **drawn}, AS_KEYWORD))
+            raise
         if fitter.misfit is None:
             return fitter
         if not drawn:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from paxos_des.errors import ScenarioError, short_repr
 from paxos_des.scenario.acceptor_counts import ROLE_KEYS, with_own_counts
 from paxos_des.scenario.groups import usual_counts
+from paxos_des.scenario.keys import without_any_faults
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.fitter import Fitter
@@ -53,7 +54,7 @@ class Fits:
             known, fitter = self._fitters[text]
             if all(_is_same(value, known[key]) for key, value in keys.items()):
                 return fitter
-        fitter = Fitter(_translated(keys))
+        fitter = Fitter(_translated(dict(without_any_faults(keys))))
         # It takes long to find that nothing fits.
         if fitter.misfit or len(self._fitters) < _FITTERS_MAX:
             self._fitters[text] = keys, fitter

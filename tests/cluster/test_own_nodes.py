@@ -621,7 +621,8 @@ def test_a_protocol_without_requests_runs_to_the_horizon() -> None:
     [
         ({"protocol": 3}, "expected a name, or a subclass of paxos_des.Node, got 3"),
         ({"protocol": "nowhere.py:Class"}, "nowhere.py"),
-        ({"protocol": Counter, "leaders": 5}, "leaders: only the built-in Paxos has this key"),
+        ({"protocol": Counter, "leaders": 5}, "all nodes are in one group, so remove leaders"),
+        ({"protocol": Counter, "phase1": "stable"}, "phase1: only the built-in Paxos has this key"),
         ({"protocol": Counter, "nodes": {"worker": 3}}, "a number for each of node"),
         ({"protocol": Counter, "nodes": 0}, "nodes"),
         ({"protocol": {"client": Counter}}, "a group with a name such as 'worker'"),

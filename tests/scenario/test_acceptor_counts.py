@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import warnings
 from itertools import product
 from pathlib import Path
@@ -13,7 +14,7 @@ from shell import assert_refuses, in_process
 
 from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.search import Failure
-from paxos_des.sweep import read_plan
+from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.plan import points_of
 from paxos_des.testing import scenarios
 
@@ -181,3 +182,114 @@ def test_a_file_applies_its_counts_to_its_own_protocol_and_warns_of_another():
         )
     with pytest.warns(UserWarning, match="acceptors has no effect"):
         assert counts(Scenario.load("paxos.toml", protocol=GROUPS)) == (3, 0)
+
+
+UNCLEAR = "voter=mine.py:Acceptor,captain=mine.py:Leader"
+
+
+def first_advice(complaint):
+    """Return the pieces of code in the first alternative that an error offers."""
+    return re.findall("`(.*?)`", str(complaint).partition(", or with")[0])
+
+
+@pytest.mark.parametrize("command", ["run", "fuzz", "explore"])
+def test_one_refusal_replaces_all_unclear_keys(command):
+    keys = "acceptors=5", "failed_acceptors=2", "leaders=2", "failed_leaders=1"
+    said = in_process(command, UNCLEAR, *(word for key in keys for word in ("--set", key)))
+    (advice,) = first_advice(said[2])
+    scenario = Scenario(protocol=UNCLEAR).with_settings(shlex.split(advice)[1::2])
+
+    assert_refuses("cannot tell which nodes are the acceptors and the leaders", said)
+    assert (counts(scenario, "voter"), counts(scenario, "captain")) == ((5, 2), (2, 1))
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ("--vary failed_acceptors=0:2", "--vary failed_nodes.voter=0,1"),
+        (
+            "--set acceptors=4 --vary failed_acceptors=0,1",
+            "--set nodes.voter=4 --vary failed_nodes.voter=0,1",
+        ),
+    ],
+)
+def test_the_refusal_of_a_sweep_covers_fixed_and_varied_keys(options, advice):
+    command = f"sweep --protocol {UNCLEAR} --set requests=2 --replications 1 --jobs 1"
+
+    assert first_advice(in_process(*command.split(), *options.split())[2]) == [advice]
+    assert in_process(*command.split(), *advice.split())[0] == 0
+
+
+def test_the_advice_for_python_is_python():
+    with pytest.raises(InputError) as refused:
+        simulate("steady", protocol=UNCLEAR, acceptors=4, failed_acceptors=1)
+    keys = eval(f"dict({', '.join(first_advice(refused.value))})")  # noqa: S307
+    with pytest.raises(InputError) as refused:
+        sweep({"failed_acceptors": range(2)}, protocol=UNCLEAR, acceptors=4)
+
+    assert counts(Scenario(protocol=UNCLEAR, **keys), "voter") == (4, 1)
+    assert first_advice(refused.value) == ['**{"nodes.voter": 4}', '"failed_nodes.voter": [0, 1]']
+
+
+def test_the_advice_for_generated_scenarios_keeps_the_strategy():
+    @given(scenarios(protocol=UNCLEAR, acceptors=st.integers(3, 5)))
+    def draw(scenario):
+        raise AssertionError(scenario)
+
+    with pytest.raises(InputError, match=r'"nodes.voter": integers\('):
+        draw()
+
+
+def test_the_advice_for_files_is_toml():
+    start = f'protocol = "{UNCLEAR}"\n'
+    Path("own.toml").write_text(f"{start}acceptors = 4")
+    Path("plan.toml").write_text(f"[scenario]\n{start}acceptors=4\n[vary]\nfailed_acceptors=[0, 1]")
+    line, option = first_advice(in_process("run", "own.toml", "--set", "failed_acceptors=1")[2])
+    fixed, varied = first_advice(in_process("sweep", "plan.toml")[2])
+    Path("own.toml").write_text(start + line)
+    Path("plan.toml").write_text(f"[scenario]\n{start}{fixed}\n[vary]\n{varied}")
+    plan = read_plan("plan.toml")
+    points, _ = points_of(plan["vary"], plan["scenario"])
+
+    assert counts(Scenario.load("own.toml", settings=option.split()[1:]), "voter") == (4, 1)
+    assert [counts(one.scenario, "voter") for one in points] == [(4, 0), (4, 1)]
+
+
+def test_leaders_count_their_group():
+    base = Scenario(protocol=GROUPS, acceptors=5)
+    expected = base.replace(**{"nodes.leader": 2, "failed_nodes.leader": 1})
+
+    assert base.replace(leaders=2, failed_leaders=1) == expected
+
+
+@pytest.mark.parametrize("protocol", ["multi-paxos", "mine.py"])
+def test_leaders_apply_to_each_compared_protocol(protocol):
+    Path("plan.toml").write_text(f'[scenario]\nprotocol="{protocol}"\nleaders=4\nfailed_leaders=1')
+    plan = read_plan("plan.toml", further={"protocol": ["multi-paxos", "mine.py"]})
+
+    points, _ = points_of(plan["vary"], plan["scenario"])
+
+    assert [counts(one.scenario, "leader") for one in points] == [(4, 1), (4, 1)]
+
+
+def test_one_group_has_no_separate_count_of_leaders():
+    with pytest.raises(InputError, match="one group, so remove leaders and failed_leaders"):
+        Scenario(protocol=Server, acceptors=5, leaders=2, failed_leaders=1)
+
+
+@pytest.mark.parametrize("protocol", ["mine.py", UNCLEAR])
+@pytest.mark.parametrize(
+    ("command", "text"),
+    [
+        ("run", "acceptors = 4\nleaders = 2\nrequests = 2"),
+        ("sweep --jobs 1", "replications = 1\n[scenario]\nacceptors=4\nleaders=2\nrequests=2"),
+    ],
+)
+def test_the_warning_about_a_file_gives_the_options_that_end_it(protocol, command, text):
+    Path("paxos.toml").write_text(text)
+    words = *command.split(), "paxos.toml", "--protocol", protocol
+    warning = in_process(*words)[2]
+    code, _, complaint = in_process(*words, *first_advice(warning)[0].split())
+
+    assert "acceptors and leaders have no effect" in warning
+    assert (code, "no effect" in complaint) == (0, False)

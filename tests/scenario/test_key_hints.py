@@ -99,9 +99,7 @@ def test_the_size_of_a_quorum_leads_to_quorums_that_fit(keys, quorums):
     [
         ("election_timeout", "params.election_timeout"),
         ("heartbeat_interval", "params.heartbeat_interval"),
-        ("leaders", "nodes"),
         ("num_servers", "nodes"),
-        ("failed_leaders", "failed_nodes"),
         ("phase1_quorum", None),
         ("batch_size", None),
     ],
