@@ -88,7 +88,7 @@ def require_roles(groups: Collection[str], counts: Counts) -> None:
     else:
         roles = " and the ".join(dict.fromkeys(f"{_role_of(key)}s" for key in unclear))
         problem = (
-            f"cannot tell which nodes are the {roles}; "
+            f"cannot tell which of the groups {', '.join(groups)} are the {roles}; "
             f"replace {keys} with {_replacements(groups, unclear)}"
         )
     error = UnclearRoleError(problem)
@@ -115,7 +115,7 @@ def _replacements(groups: Collection[str], counts: Counts) -> str:
             parts.append(count.with_key(f"{ROLE_KEYS[key]}.{group}" if group else key))
         alternatives.append("`" + (" " if are_options else "` and `").join(parts) + "`")
     if len(alternatives) > _ALTERNATIVES_MAX:
-        alternatives[_ALTERNATIVES_MAX:] = [f"another choice from {', '.join(groups)}"]
+        alternatives[_ALTERNATIVES_MAX:] = ["the same keys for other groups"]
     return ", or with ".join(alternatives)
 
 

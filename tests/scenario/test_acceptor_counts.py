@@ -199,7 +199,7 @@ def test_one_refusal_replaces_all_unclear_keys(command):
     (advice,) = first_advice(said[2])
     scenario = Scenario(protocol=UNCLEAR).with_settings(shlex.split(advice)[1::2])
 
-    assert_refuses("cannot tell which nodes are the acceptors and the leaders", said)
+    assert_refuses("voter, captain are the acceptors and the leaders", said)
     assert (counts(scenario, "voter"), counts(scenario, "captain")) == ((5, 2), (2, 1))
 
 
