@@ -293,3 +293,11 @@ def test_the_warning_about_a_file_gives_the_options_that_end_it(protocol, comman
 
     assert "acceptors and leaders have no effect" in warning
     assert (code, "no effect" in complaint) == (0, False)
+
+
+def test_the_refusal_includes_the_counts_of_a_plan_for_another_protocol():
+    Path("plan.toml").write_text("[scenario]\nacceptors=4\n[vary]\nfailed_acceptors=[0, 1]")
+
+    advice = first_advice(in_process("sweep", "plan.toml", "--protocol", UNCLEAR)[2])
+
+    assert advice == ["--set nodes.voter=4", '"failed_nodes.voter" = [0, 1]']

@@ -3,6 +3,7 @@
 import warnings
 
 import pytest
+from shell import in_process
 
 from paxos_des import InputError, Scenario
 
@@ -34,3 +35,15 @@ def test_an_empty_list_keeps_the_scenario_and_points_to_the_nemesis():
 def test_other_words_for_none_are_told_the_right_one(key, value):
     with pytest.raises(InputError, match="or none, got"):
         OWN.with_settings([f"{key}={value}"])
+
+
+@pytest.mark.parametrize(("value", "warns"), [("none", False), ("[]", True)])
+def test_fuzz_warns_only_of_the_empty_list(value, warns, tmp_path):
+    file = tmp_path / "decides.py"
+    file.write_text(
+        "from paxos_des import Node\nclass One(Node):\n    def on_start(self): self.learned(0, 1)"
+    )
+
+    said = in_process("fuzz", str(file), "--set", f"faults={value}", "--seeds", "1", "--jobs", "1")
+
+    assert (said[0], "set nemesis=none" in said[2]) == (0, warns)
