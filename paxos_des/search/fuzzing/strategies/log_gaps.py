@@ -24,11 +24,10 @@ from paxos_des.node.values.parcels import as_sent
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.triggers import Trigger
-from paxos_des.search.fuzzing.strategies.stale_copies import NO_COPIES, Link, StaleCopies
+from paxos_des.search.fuzzing.strategies.stale_copies import Link, MessageDirector
 from paxos_des.search.fuzzing.variation import step_kinds
-from paxos_des.sim.choices import Choice, canonical_json
+from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.delays import median_us
-from paxos_des.sim.events import SendEvent
 from paxos_des.sim.fault_kinds import FaultKind
 
 LOST_PROPOSALS = ((0,), (0,), (0, 1), (0, 2))
@@ -67,7 +66,7 @@ class _Gap:
     has_later_proposal: bool = False
 
 
-class LogGaps(StaleCopies):
+class LogGaps(MessageDirector):
     """Leaves one gap, and removes the leader with one of these `kinds` of fault. Then the run
     either `stops`, or the rules of the plan begin to apply, which disturbs the recovery.
     """
@@ -75,11 +74,11 @@ class LogGaps(StaleCopies):
     def __init__(
         self, cluster: Cluster, plan: StepPlan, kinds: Container[FaultKind], *, stops: bool
     ) -> None:
-        super().__init__(cluster, plan, NO_COPIES)
+        super().__init__(cluster, plan)
         self.leader: NodeId = ""
         self.removal: Fault | None = None  # of that leader, once it has left a gap
         self.script: list[Fault] = []
-        """Faults that lose the same messages as `losses`."""
+        """Faults that lose the same messages as its `fates`."""
         self._removals = [kind for kind in REMOVALS if kind in kinds]
         self._lost_proposals = self._random.choice(LOST_PROPOSALS)
         self._gap: _Gap | None = None
@@ -91,11 +90,7 @@ class LogGaps(StaleCopies):
         self._broadcast: set[_Kind] = set()
         self._answered: set[_Kind] = set()
         self._cut: list[Link] = []
-        self._losses: list[tuple[SendEvent, Link]] = []
-
-    def losses(self) -> tuple[Choice, ...]:
-        """Return the lost messages as overrides."""
-        return tuple(Choice(self._key_of("drop", *loss), answer=True) for loss in self._losses)
+        self._last_lost: tuple[NodeId, type, int] | None = None  # its sender, type and time
 
     def _applies(self, rule: StepRule, node: NodeId) -> bool:
         return self.removal is not None and super()._applies(rule, node)
@@ -103,7 +98,7 @@ class LogGaps(StaleCopies):
     def _on_step(self, step: SendStep) -> None:
         super()._on_step(step)
         self._sends[step.node, type(step.message)] += 1
-        if self._losses and self._is_sent_with(step, self._losses[-1][0]):
+        if self._last_lost == (step.node, type(step.message), self._env.now):
             # The script's filter lasts a microsecond, so it would also lose this message.
             following = Trigger(node=step.node, sends=type(step.message).__name__)
             self.script[-1] = replace(self.script[-1], until=following)
@@ -125,10 +120,6 @@ class LogGaps(StaleCopies):
             self._broadcast.add(kind)
         elif step.cause is not None and type(step.cause) is not Timer:
             self._answered.add(_kind_of(step.cause))
-
-    def _is_sent_with(self, step: SendStep, lost: SendEvent) -> bool:
-        is_same_type = type(step.message) is type(lost.message)
-        return is_same_type and (step.node, self._env.now) == (lost.node, lost.time_us)
 
     def _is_lost(self, step: SendStep, kind: _Kind) -> bool:
         """Count a message, and return whether it belongs to the gap."""
@@ -154,12 +145,12 @@ class LogGaps(StaleCopies):
 
     def _lose(self, step: SendStep) -> None:
         """Cut the links of a message until the next one is sent."""
-        node, kind, now_us = step.node, type(step.message), self._env.now
-        sent = SendEvent(self._cluster.trace.events, now_us, node, step.targets, step.message, [])
+        node, kind = step.node, type(step.message)
+        self._last_lost = node, kind, self._env.now
         self._cut = [(node, target) for target in step.targets if target != node]
         for link in self._cut:
             self._cluster.network.set_faults(*link, lost_types=(kind.__name__,))
-            self._losses.append((sent, link))
+            self._fates[self._cluster.trace.events, link[1]] = {"drop": True}
         trigger = Trigger(node=node, sends=kind.__name__, nth=self._sends[node, kind])
         ends = node, f"{group_of(step.targets[0])}-*"
         loss = Fault(0, "filter", ends, duration_us=1, types=trigger.types, on=trigger)

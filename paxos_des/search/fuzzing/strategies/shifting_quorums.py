@@ -28,8 +28,7 @@ from paxos_des.names import NodeId, group_of
 from paxos_des.node import Request
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.scenario.faults import Fault
-from paxos_des.search.fuzzing.strategies.stale_copies import CopyPlan, Link, StaleCopies
-from paxos_des.sim.choices import Choice
+from paxos_des.search.fuzzing.strategies.stale_copies import Link, StaleCopies
 from paxos_des.sim.delays import ALL, median_us
 from paxos_des.sim.events import SendEvent
 
@@ -74,9 +73,9 @@ class ShiftingQuorums(StaleCopies):
     """Applies a quorum plan instead of the rules of a step plan."""
 
     def __init__(
-        self, cluster: Cluster, plan: StepPlan, copy_plan: CopyPlan, quorum_plan: QuorumPlan
+        self, cluster: Cluster, plan: StepPlan, copied: frozenset[Link], quorum_plan: QuorumPlan
     ) -> None:
-        super().__init__(cluster, plan._replace(rules={}, faults=PHASES_MAX), copy_plan)
+        super().__init__(cluster, plan._replace(rules={}, faults=PHASES_MAX), copied)
         self._quorum_plan, self._groups = quorum_plan, cluster.scenario.groups
         self._phases: dict[NodeId, _Phase] = {}  # each node's latest
         self._proposal: _Phase | None = None  # the latest of any node
@@ -87,16 +86,7 @@ class ShiftingQuorums(StaleCopies):
         self._last_answered: dict[NodeId, NodeId] = {}
         self._restarted_us = -1
         self._round_trip_us = ROUND_TRIP_DELAYS * median_us(cluster.scenario.delay)
-        # By trace index and receiver: each late message with its delay, and those still in flight.
-        self._late: dict[tuple[int, NodeId], tuple[SendEvent, int]] = {}
-        self._in_flight: dict[tuple[int, NodeId], SendEvent] = {}
-
-    def delays(self) -> tuple[Choice, ...]:
-        """Return the delays of the late messages as overrides."""
-        return tuple(
-            Choice(self._key_of("delay", envelope, (envelope.node, receiver)), delay_us)
-            for (_, receiver), (envelope, delay_us) in self._late.items()
-        )
+        self._in_flight: dict[tuple[int, NodeId], SendEvent] = {}  # late, by index and receiver
 
     def _on_step(self, step: SendStep) -> None:
         is_active = self._left > 0 and self._plan.from_us <= self._env.now
@@ -256,22 +246,20 @@ class ShiftingQuorums(StaleCopies):
                 self._env.call_at(at_us, link.receiver.receive_late, envelope)
                 continue
             key = envelope.index, place[1]
-            self._late[key], self._in_flight[key] = (envelope, longest_us), envelope
+            self._fates[key]["delay"], self._in_flight[key] = longest_us, envelope
             self._env.call_at(envelope.time_us + longest_us, self._deliver_late, key)
         self._cluster.network.set_faults(*place, is_held=False)
 
-    def _note_arrival(self, node: NodeId, item: object) -> None:
-        super()._note_arrival(node, item)
-        if type(item) is not SendEvent:
-            return
-        for (index, receiver), envelope in self._in_flight.items():
-            is_overtaken = receiver == node and item.time_us > envelope.time_us
-            if is_overtaken and type(item.message) is type(envelope.message):
-                self._env.call_at(self._env.now + 1, self._deliver_late, (index, receiver))
+    def _on_arrival(self, receiver: NodeId, envelope: SendEvent) -> None:
+        super()._on_arrival(receiver, envelope)
+        for key, late in self._in_flight.items():
+            is_overtaken = key[1] == receiver and envelope.time_us > late.time_us
+            if is_overtaken and type(envelope.message) is type(late.message):
+                self._env.call_at(self._env.now + 1, self._deliver_late, key)
 
     def _deliver_late(self, key: tuple[int, NodeId]) -> None:
         if (envelope := self._in_flight.pop(key, None)) is not None:
-            self._late[key] = envelope, self._env.now - envelope.time_us
+            self._fates[key]["delay"] = self._env.now - envelope.time_us
             if key[1] not in self._opened:  # it may take the old proposal for the latest
                 self._informed_us[key[1]] = envelope.time_us
             self._cluster.machines[key[1]].receive_late(envelope)

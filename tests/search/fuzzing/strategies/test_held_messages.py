@@ -9,13 +9,13 @@ from sizes import sized
 from experiments.detection.bugs import BUGS
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.faults.steps import watch_steps
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import could_be_drawn, keeps_bound
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
-from paxos_des.sim.events import LearnEvent
 from paxos_des.testing import runs, scenarios
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process", "restored_import_path")
@@ -72,18 +72,19 @@ def test_correct_paxos_passes_runs_that_its_scenario_allows(keys):
 
 @pytest.mark.parametrize("keys", [{}, {"duplicate": 0.2, "drop": 0.05}], ids=str)
 def test_the_overrides_repeat_the_run(keys, monkeypatch):
-    learned, observe = [], TraceSignature.observe
+    sent, observe = [], TraceSignature.observe
 
-    def observe_learning(signature, cluster):
+    def observe_sends(signature, cluster):
         observe(signature, cluster)
-        learned.append(events := [])
-        cluster.trace.observe(LearnEvent, lambda it: events.append((it.time_us, it.node, it.slot)))
+        sent.append(steps := [])
+        machines = map(cluster.machines.get, cluster.scenario.roles.servers)
+        watch_steps(machines, lambda it: steps.append((cluster.env.now, it.node, it.message)))
 
-    monkeypatch.setattr(TraceSignature, "observe", observe_learning)
+    monkeypatch.setattr(TraceSignature, "observe", observe_sends)
     is_same = []
     for short, number, search in held_runs(scenario_of(OLD_VOTE.twin_keys(), **keys), 10):
         search.repeat(short, number)
-        first, again = learned[-2:]
+        first, again = sent[-2:]
         is_same.append(first and first == again[: len(first)])
 
     assert all(is_same)

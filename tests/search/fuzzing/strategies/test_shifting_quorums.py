@@ -87,6 +87,10 @@ def test_hypothesis_finds_a_vote_that_does_not_raise_the_promise():
         search()
 
 
+def delays_of(short):
+    return [one for one in short.overrides if one.key.kind == "delay"]
+
+
 @pytest.mark.usefixtures("all_overrides")
 @pytest.mark.parametrize(
     "keys",
@@ -97,7 +101,7 @@ def test_correct_paxos_passes_runs_that_its_scenario_allows(shifted_runs, keys):
     scenario = scenario_of(**keys)
     shorts = [short for _, short in shifted_runs(scenario, sized(ci=20, full=2_000))]
 
-    assert any(short.delays for short in shorts)
+    assert any(map(delays_of, shorts))
     for short in shorts:
         assert short.attempt.violation is None
         assert could_be_drawn(scenario, short.overrides)
@@ -122,7 +126,7 @@ def test_the_overrides_repeat_the_run(shifted_runs):
 @pytest.mark.usefixtures("all_overrides")
 @pytest.mark.parametrize("keys", [{"transport": "ordered"}, {"delay": "5ms"}], ids=str)
 def test_no_message_is_overtaken_if_the_links_rule_it_out(shifted_runs, keys):
-    assert {short.delays for _, short in shifted_runs(scenario_of(**keys), 8)} == {()}
+    assert not any(delays_of(short) for _, short in shifted_runs(scenario_of(**keys), 8))
 
 
 def test_the_built_in_paxos_and_a_nemesis_of_the_user_are_left_alone(shifted_runs):

@@ -13,11 +13,7 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.director import StepPlan, StepRule
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.search.failures.possible_runs import could_be_drawn
-from paxos_des.search.fuzzing.strategies.stale_copies import (
-    CopyPlan,
-    StaleCopies,
-    links_with_copies,
-)
+from paxos_des.search.fuzzing.strategies.stale_copies import StaleCopies, links_with_copies
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 
 OWN = Scenario.named("own")
@@ -42,7 +38,7 @@ class Asker(Node):
 
 
 def copies_of_asker(fault_us, slowest="1s", duplicate=0.0):
-    """Return the overrides of the copies, if the first answer after that time begins a cut."""
+    """Return the number and the delay of each copy, if the first answer after that time begins a cut."""
     delay = f"quantiles 0:1ms 0.999:1ms 1:{slowest}"
     scenario = Scenario(
         protocol=Asker, nodes=3, requests=0, delay=delay, duplicate=duplicate, horizon="70ms"
@@ -52,28 +48,32 @@ def copies_of_asker(fault_us, slowest="1s", duplicate=0.0):
         faults=1, from_us=fault_us, every_us=1, kept_us=1_000, longest_us=1_000,
         open_until_us=70_000, end_us=None, dice=0,
     )  # fmt: skip
-    copy_plan, made = CopyPlan(frozenset([("node-1", "node-0")]), None, 0), []
+    copied, made, inputs = frozenset([("node-1", "node-0")]), [], []
 
     def extend(cluster):
-        made.append(StaleCopies(cluster, plan, copy_plan))
+        made.append(StaleCopies(cluster, plan, copied))
+        cluster.machines["node-0"].watch_inputs(inputs.append)
 
     simulate(scenario, seed=0, extend=extend)
-    return [(one.key.kind, one.key.copy, one.answer) for one in made[0].copies()]
+    fates = made[0].fates()
+    copies = [(one.key.copy, one.answer) for one in fates if one.key.kind == "duplicate-delay"]
+    # A random duplicate never arrives as well.
+    assert [type(getattr(item, "message", None)) for item in inputs].count(Answer) == 5 + len(copies)
+    return copies
 
 
-def test_the_last_answer_before_a_fault_arrives_when_its_question_follows_another_message():
-    sent_us, asked_again_us = 21_000, 60_000
+@pytest.mark.parametrize("duplicate", [0.0, 0.999])
+def test_the_answers_before_a_fault_arrive_when_their_question_follows_another_message(duplicate):
+    asked_again_us = 60_000
 
-    assert copies_of_asker(fault_us=25_000) == [
-        ("duplicate", 2, True),
-        ("duplicate-delay", 2, asked_again_us + 1 - sent_us),
+    assert copies_of_asker(fault_us=25_000, duplicate=duplicate) == [
+        (1, asked_again_us + 3 - 11_000),
+        (2, asked_again_us + 4 - 21_000),
     ]
 
 
-@pytest.mark.parametrize(
-    "keys", [{"fault_us": 65_000}, {"slowest": "20ms"}, {"duplicate": 0.999}], ids=str
-)
-def test_no_copy_arrives_without_a_fault_or_beyond_the_delays_or_after_another_copy(keys):
+@pytest.mark.parametrize("keys", [{"fault_us": 65_000}, {"slowest": "20ms"}], ids=str)
+def test_no_copy_arrives_without_a_fault_or_beyond_the_delays(keys):
     assert not copies_of_asker(**{"fault_us": 25_000} | keys)
 
 
@@ -147,10 +147,10 @@ def test_a_copy_shows_the_bug_in_an_ordinary_schedule_that_its_twin_passes(bug, 
     search = StepFaults(scenario, CHECKS)
     for seed in range(500):
         short = search.try_short(seed)
-        if short.copies and short.attempt.violation:
+        if short.attempt.violation:
             found = search.repeat(short, seed)
             schedule = found.schedule()
-            without_copies = [one for one in schedule if one not in short.copies]
+            without_copies = [one for one in schedule if "duplicate" not in one.key.kind]
             if simulate(found.scenario, schedule=without_copies).verdict == "ok":
                 break
     else:
