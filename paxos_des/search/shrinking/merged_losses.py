@@ -21,10 +21,14 @@ SERIES_MAX = 3
 """A partition may span this many series of losses, and then also loses the messages between."""
 
 
-class _Sent(NamedTuple):
+class SentMessage(NamedTuple):
     at_us: int
-    link: tuple[NodeId, NodeId]
+    key: ChoiceKey  # of its loss
     is_lost: bool
+
+
+def count_losses(failing: FailingSchedule) -> int:
+    return sum(override.key.kind == "drop" for override in failing.schedule)
 
 
 def merge_losses(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
@@ -32,10 +36,11 @@ def merge_losses(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     nemesis, tried = oracle.failure.scenario.nemesis, set[Fault]()
     if nemesis is None or "partition" not in nemesis.may_draw:
         return failing
-    while sum(override.key.kind == "drop" for override in failing.schedule) >= LOSSES_MIN:
+    while count_losses(failing) >= LOSSES_MIN:
         keys = {override.key for override in failing.schedule}
         number = next(free for free in count(1) if injection(free, "").key not in keys)
-        covered = dict(_partitions(failing.scenario.roles.servers, _messages(oracle, failing)))
+        servers = failing.scenario.roles.servers
+        covered = dict(_partitions(servers, sent_messages(oracle, failing, servers)))
         for fault in sorted(covered, key=covered.__getitem__, reverse=True):
             if covered[fault] >= LOSSES_MIN and fault not in tried:
                 tried.add(fault)
@@ -49,10 +54,12 @@ def merge_losses(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     return failing
 
 
-def _messages(oracle: Oracle, failing: FailingSchedule) -> list[_Sent]:
-    """Replay a schedule, and return the messages that its servers send."""
+def sent_messages(
+    oracle: Oracle, failing: FailingSchedule, senders: tuple[NodeId, ...]
+) -> list[SentMessage]:
+    """Replay a schedule, and return the messages that some nodes send."""
     lost = {one.key.unordered() for one in failing.schedule if one.key.kind == "drop"}
-    sent, copies = list[_Sent](), Counter[object]()
+    sent, copies = list[SentMessage](), Counter[object]()
 
     def watch(cluster: Cluster) -> None:
         def on_step(step: SendStep) -> None:
@@ -60,21 +67,21 @@ def _messages(oracle: Oracle, failing: FailingSchedule) -> list[_Sent]:
             for link in product((step.node,), step.targets):
                 copies[link, what] += 1
                 key = ChoiceKey("drop", link, what, copies[link, what])
-                sent.append(_Sent(cluster.env.now, link, key.unordered() in lost))
+                sent.append(SentMessage(cluster.env.now, key, key.unordered() in lost))
 
-        watch_steps(map(cluster.machines.__getitem__, failing.scenario.roles.servers), on_step)
+        watch_steps(map(cluster.machines.__getitem__, senders), on_step)
 
     oracle.sample(failing.scenario, WatchedChoices(None, failing.schedule), failing.events, watch)
     return sent
 
 
-def _partitions(servers: tuple[NodeId, ...], sent: list[_Sent]) -> Iterator[tuple[Fault, int]]:
+def _partitions(servers: tuple[NodeId, ...], sent: list[SentMessage]) -> Iterator[tuple[Fault, int]]:
     """Yield partitions that isolate a node or separate two, each with the losses that it covers."""
     sides = [((node,), tuple(other for other in servers if other != node)) for node in servers]
     sides += [((node,), (other,)) for node, other in combinations(servers, 2)]
     for side, rest in sides:
         links = {*product(side, rest), *product(rest, side)}
-        crossing = [message for message in sent if message.link in links]
+        crossing = [message for message in sent if message.key.place in links]
         series: list[list[int]] = []
         for is_lost, messages in groupby(crossing, lambda message: message.is_lost):
             if is_lost:

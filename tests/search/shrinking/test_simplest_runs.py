@@ -1,12 +1,11 @@
 """A custom protocol's failure shrinks to one of the simplest runs, but keeps its bug."""
 
 import pytest
-from report.shrunk_runs import buggy_keys
+from report.shrunk_runs import buggy_keys, shrunk_run
 from saved_failures import saved_failure
 
 from paxos_des import Scenario, simulate
-from paxos_des.search.failures import fault_of
-from paxos_des.search.shrinking import pass_order
+from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.shrinking.shrink import shrink
 
 
@@ -32,13 +31,16 @@ def test_one_partition_replaces_several_losses():
     assert kinds_in(shrunk("own_mencius.RevokesWithoutVote", 1000)) == ["partition"]
 
 
-def test_a_crash_that_only_shifts_a_timer_becomes_that_timer(monkeypatch):
-    kinds = kinds_in(shrunk("any-log", 0))
-    assert ("timer" in kinds, "crash" in kinds) == (True, False)
-
-    # Merging its losses first leads this failure to a larger local minimum.
-    monkeypatch.setattr(pass_order, "merge_losses", lambda _, failing: failing)
+def test_a_crash_that_only_shifts_a_timer_becomes_that_timer():
     assert sorted(kinds_in(shrunk("any-log", 0))) == ["cut", "timer"]
+
+
+def test_a_crash_that_only_makes_a_node_forget_a_request_is_removed():
+    run = shrunk_run("own_caspaxos.NoNextPromise")
+    failure = Failure.of(run.scenario, run.schedule, "linearizability", {})
+
+    assert kinds_in(failure).count("crash") == 3
+    assert "crash" not in kinds_in(shrink(failure).failure)
 
 
 def test_a_bug_that_needs_a_restart_is_not_swapped_for_one_that_needs_a_partition():
