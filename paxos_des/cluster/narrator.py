@@ -50,12 +50,12 @@ from paxos_des.sim.events import (
     TraceEvent,
 )
 from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES
-from paxos_des.sim.link_words import describe_links, join_names
+from paxos_des.sim.link_words import describe_partition, join_names
 from paxos_des.sim.storage import BRIEF_CRASHES, RESTART_US, LostWrite
 from paxos_des.sim.trace import observe_all_data
 from paxos_des.support.time_limit import TimeIsUp
 
-_LINKS_MAX = 200
+_LINKS_MAX = 220
 """Characters in which a sentence lists the links of a partition."""
 _CHANGES_MAX = 4
 """Length of a list of written items."""
@@ -541,11 +541,12 @@ def describe_action(table: dict[str, Any], primary: str, links: tuple[Any, ...] 
     shape = table.get("partition")
     if not isinstance(shape, str):
         return describe_fault(table, primary)
-    listed = describe_links(links)
     if shape == "primary-alone":
         return describe_fault(table, primary, f"cut {primary} off from all others")
-    cut = f"the links {listed}" if 0 < len(listed) <= _LINKS_MAX else "some links"
-    return describe_fault(table, primary, f"cut {cut} ({shape})")
+    cut = describe_partition(links)
+    if not links or len(cut) > _LINKS_MAX:
+        cut = "cut some links"
+    return describe_fault(table, primary, f"{cut} ({shape})")
 
 
 def _describe_writes(writes: list[Write]) -> str:

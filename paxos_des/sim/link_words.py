@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from itertools import chain, permutations
 
 from paxos_des.names import NodeId
 
@@ -19,6 +20,18 @@ def describe_links(links: Iterable[Link]) -> str:
     return "; ".join(
         f"{', '.join(near)} {arrow} {', '.join(far)}" for near, arrow, far in sides_of(links)
     )
+
+
+def describe_partition(links: Iterable[Link]) -> str:
+    """Return which links are cut: as groups, `partition {a} | {b, c}`, if that is exact."""
+    cut = set(links)
+    nodes = sorted({node for link in cut for node in link})
+    kept = set(permutations(nodes, 2)) - cut
+    groups = sorted({tuple(it for it in nodes if (node, it) not in cut) for node in nodes})
+    if sorted(chain(*groups)) == nodes:
+        return "partition " + " | ".join(f"{{{', '.join(group)}}}" for group in groups)
+    rest = f"cut all links among {join_names(nodes)} except {describe_links(kept)}"
+    return min(f"cut the links {describe_links(cut)}", rest, key=len)
 
 
 def sides_of(links: Iterable[Link]) -> Iterator[tuple[list[NodeId], str, list[NodeId]]]:
