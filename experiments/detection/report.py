@@ -53,7 +53,25 @@ def _cells(searches: list[Result]) -> Row:
     if shrunk := [one for one in searches if one.failures and one.shrink_s]:
         row["CPU-s to shrink"] = f"{median(one.shrink_s for one in shrunk):.1f}"
         row["overrides"] = median(one.overrides for one in shrunk)
+        row["summary characters"] = median(one.summary for one in shrunk)
     return row
+
+
+def _shrinking_rows(results: Results) -> Iterator[Row]:
+    """Compare the variants on the searches in which all of them have shrunk a failure."""
+    shrunk = defaultdict[str, list[Result]](list)
+    for variants in results.values():
+        for searches in zip(*variants.values(), strict=True):
+            if all(one.failures and one.shrink_s for one in searches):
+                for variant, search in zip(variants, searches, strict=True):
+                    shrunk[variant].append(search)
+    for variant, own in shrunk.items():
+        yield {
+            "search": variant,
+            "counterexamples": len(own),
+            "total CPU-s to shrink": f"{sum(one.shrink_s for one in own):.1f}",
+            "median summary characters": median(one.summary for one in own),
+        }
 
 
 def _kind_rows(variant: str, results: Results) -> Iterator[Row]:
@@ -107,3 +125,7 @@ def report(results: Results, variants: list[str]) -> Iterator[str]:
     for title in sorted(sections):
         yield f"## {title}"
         yield from _section(sections[title], variants)
+    for is_held_out in (False, True):
+        own = {bug: found for bug, found in results.items() if (bug in HELD_OUT) == is_held_out}
+        if rows := list(_shrinking_rows(own)):
+            yield from (f"## Shrinking{': held-out set' * is_held_out}", table(rows))

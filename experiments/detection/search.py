@@ -70,6 +70,7 @@ class Result(msgspec.Struct):
     shrink_s: float = 0
     check: str | None = None
     overrides: int = 0
+    summary: int = 0  # characters, after shrinking
     proof: Proof | None = None
     fails_twin: bool = False
 
@@ -112,6 +113,7 @@ def search(job: Job) -> tuple[Result, Failure | None]:
         with interrupted_after(OVERRUN * job.shrink_s):
             failure = shrink(failure, seconds_max=job.shrink_s).failure
         result.shrink_s = time.process_time() - began_s
+        result.summary = len(failure.explain())
     result.proof = Proof.of(failure)
     result.check, result.overrides = failure.check, len(failure.schedule)
     if job.twin:
