@@ -23,7 +23,10 @@ from paxos_des.sim.link_words import join_names
 COLUMNS = 110
 _FAULTS_MAX, _OVERRIDES_MAX = 12, 12
 """Of more faults, those shortly before a step are shown. Of more other overrides, none is."""
-_REPEATS_MIN = 3
+_LOSSES_MIN = 3
+"""Fewer lost messages are listed one by one."""
+_SHORT = 40
+"""Effects of up to this many characters are easier to read again than to look up."""
 _TIMED = {
     "timer": "timer", "delay": "message", "duplicate-delay": "message", "fsync": "disk write",
     "cost": "handler",
@@ -45,7 +48,7 @@ class Moment:
     line: str | None = None  # that raises the exception
     is_proof: bool = False
     override: int | None = None  # its index in the schedule
-    timed: str | None = None  # see `_TIMED`
+    kind: str = ""  # of the override
 
     @property
     def is_override(self) -> bool:
@@ -71,15 +74,25 @@ def aligned_lines(moments: Sequence[Moment]) -> Iterator[str]:
 
 def with_timing_collapsed(moments: Sequence[Moment]) -> Sequence[Moment]:
     """Merge the overrides that only adjust timing, since the steps show when things happen."""
-    timing = [moment for moment in moments if moment.timed]
+    timing = [moment for moment in moments if moment.kind in _TIMED]
     if len(timing) <= 1 or not any(moment.call for moment in moments):
         return moments
-    counts = Counter(str(moment.timed) for moment in timing)
+    counts = Counter(_TIMED[moment.kind] for moment in timing)
     what = join_names([pluralize(count, noun) for noun, count in counts.items()])
-    merged = replace(timing[0], texts=(f"override: adjust the timing of {what} (`show --all`)",))
-    result = [moment for moment in moments if not moment.timed]
-    result.insert(moments.index(timing[0]), merged)
-    return result
+    return _collapsed(moments, timing, f"override: adjust the timing of {what}")
+
+
+def with_losses_collapsed(moments: Sequence[Moment]) -> Sequence[Moment]:
+    """Merge a series of lost messages. Each step still says which of its own are lost."""
+    losses = [moment for moment in moments if moment.kind == "drop"]
+    if len(losses) < _LOSSES_MIN:
+        return moments
+    return _collapsed(moments, losses, f"fault: lose {len(losses)} messages")
+
+
+def _collapsed(moments: Sequence[Moment], series: Sequence[Moment], text: str) -> list[Moment]:
+    merged = replace(series[0], texts=(f"{text} (`show --all`)",))
+    return [merged if one is series[0] else one for one in moments if one not in series[1:]]
 
 
 def without_repeated_effects(moments: Sequence[Moment]) -> list[Moment]:
@@ -100,7 +113,7 @@ def _has_same_effects(first: Moment, second: Moment) -> bool:
         return False
     effects = first.texts[1:]
     is_same_message = first.call.message_id == second.call.message_id
-    return is_same_message and len(effects) > 1 and effects == second.texts[1:]
+    return is_same_message and len("".join(effects)) > _SHORT and effects == second.texts[1:]
 
 
 def moments_of(
@@ -111,7 +124,9 @@ def moments_of(
     if found is not None:
         trail = found.whiteboard
         writer = TrailWriter(found, trail, values) if trail else StepWriter(story, found, values)
-        steps = [_step(call, writer, found) for call in found.calls]
+        steps = [
+            _step(call, writer, found) for call in sorted(found.calls, key=lambda it: it.number)
+        ]
     calls_us = sorted(step.time_us for step in steps)
 
     def distance(fault: Moment) -> tuple[bool, float]:
@@ -119,7 +134,7 @@ def moments_of(
         next_us = next((one for one in calls_us if one >= fault.time_us), inf)
         return story.rows[fault.row].peer is not None, next_us - fault.time_us
 
-    faults = sorted(_without_repeats(list(_faults(story))), key=distance)
+    faults = sorted(_faults(story), key=distance)
     overrides = [
         _of_step(story, step)
         for step in story.steps
@@ -133,18 +148,6 @@ def moments_of(
     moments[:0] = steps
     moments.sort(key=lambda one: (one.time_us, one.row, one.call.number if one.call else -1))
     return moments, faults[_FAULTS_MAX:]
-
-
-def _without_repeats(faults: list[Moment]) -> Iterator[Moment]:
-    """Yield a fault that happens again and again only once."""
-    counts, told = Counter(fault.texts for fault in faults), set()
-    for fault in faults:
-        count = counts[fault.texts]
-        if count < _REPEATS_MIN or fault.is_override:
-            yield fault
-        elif fault.texts not in told:
-            told.add(fault.texts)
-            yield replace(fault, texts=(f"{fault.texts[0]} (the first of {count:,} times)",))
 
 
 def _faults(story: Story) -> Iterator[Moment]:
@@ -169,7 +172,7 @@ def _of_step(story: Story, step: Step) -> Moment:
         at_us, row = story.entries[sent]["time_us"], min(story.row_of(sent) + 1, step.row)
     kind = "" if step.override is None else story.run.overrides[step.override].key.kind
     texts = (f"{step.kind}: {text}",)
-    return Moment(at_us, row, texts, override=step.override, timed=_TIMED.get(kind))
+    return Moment(at_us, row, texts, override=step.override, kind=kind)
 
 
 def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:

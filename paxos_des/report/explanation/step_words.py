@@ -44,7 +44,7 @@ class StepWords:
     ) -> None:
         self.story, self._matters = story, matters
         self.values = values or story.slot_values()
-        self.evidence = self.values if story.is_about_slot else None
+        self.evidence = self.values if story.is_about_slot or self.values.others else None
         self.has_programs = story.run.scenario.definition.declared.has_programs
         self._named = words_of_violation(story.run.first_violation)
         self._commands = {}

@@ -9,7 +9,7 @@ from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.ranking import counted_steps
 from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.vote_trail import VoteTrail, reports_before
-from paxos_des.report.snapshots import ABSENT, is_same, is_variable, stored_name
+from paxos_des.report.snapshots import ABSENT, is_same, is_variable, own_name, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.changes import first_lines
 from paxos_des.report.story.slot_values import SlotValues
@@ -37,11 +37,12 @@ class TrailWriter(StepWriter):
             sent = [one for one in call.sent if one.index in self._story.recorder.early]
         elif call in trail.held or not sent:
             sent = call.sent
+        taken = call.taken if call in trail.senders else ()
         return [
-            *self._inbox(call, [one for one in call.taken if self._subject.is_in(one.message)]),
-            *(() if self._reader.voters else self._tallies(call)),
-            *self._changes(call, [one for one in self._updates(call) if self._matters(call, one)]),
+            *self._inbox(call, [one for one in taken if self._subject.is_in(one.message)]),
+            *(self._tallies(call) if call in trail.quorums and not self._reader.voters else ()),
             *(self._held_vote(call) if call in trail.held else ()),
+            *self._changes(call, [one for one in self._updates(call) if self._matters(call, one)]),
             *self._outputs(call, sent),
         ]
 
@@ -66,8 +67,11 @@ class TrailWriter(StepWriter):
     def _tallies(self, call: HandlerCall) -> Iterator[str]:
         """Yield the responses that a step counts, or a tally that has the leader's own promise."""
         counted = counted_steps(call, self._story.origins)
-        paths = {step: path[:1] if is_variable(path[0]) else path for step, path in counted.items()}
-        yield from self._held_messages(call, {it: describe_path(paths[it]) for it in paths})
+        names = {
+            step: own_name(path[0]) if is_variable(path[0]) else describe_path(path)
+            for step, path in counted.items()
+        }
+        yield from self._held_messages(call, names)
         for update in call.state_updates if call.source in self._trail.held and not counted else ():
             tally = value_at(call.after, update.path[:-1])
             if update.path[-1] == call.sender and type(tally) is dict and call.node in tally:

@@ -52,6 +52,7 @@ class VoteTrail:
         self.leads: list[HandlerCall] = []
         self.held: dict[HandlerCall, HandlerCall | None] = {}  # each promise's latest vote
         self.votes: list[HandlerCall] = []
+        self.quorums: list[HandlerCall] = []  # the steps that end a phase
         self.senders: list[HandlerCall] = []  # the steps whose messages matter
         entries = [story.entries[index] for index in sorted(violation.evidence)]
         reports = reports_before(story, "VoteCast", len(story.entries), story.violated_slot)
@@ -94,6 +95,12 @@ class VoteTrail:
         first, second = (self.slot_steps.ballots_in(one.proposal) for one in (earlier, later))
         if is_same_ballot or (first and first == second):
             self.senders += earlier.opening, earlier.proposal, later.opening
+        self.quorums = [
+            *earlier.phase_1_end,
+            *later.phase_1_end,
+            *earlier.learning,
+            *later.learning,
+        ]
         self.calls = [*self.votes, *self.senders, *earlier.learning, *later.learning]
 
     def _of_votes(self, entries: Sequence[Entry]) -> _Ballot | None:

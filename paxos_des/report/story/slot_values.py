@@ -10,6 +10,7 @@ from typing import Any
 from paxos_des.checks.values import describe_value
 from paxos_des.node.runtime.logs import log_and_index
 from paxos_des.node.values.equality import value_key
+from paxos_des.node.values.requests import request_in_data
 from paxos_des.report.differences import common_length
 from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, is_same, opened, parts_of
 from paxos_des.report.story.reader import as_value
@@ -22,11 +23,14 @@ from paxos_des.report.value_text import (
     describe_data,
     describe_name,
     format_value,
+    message_type,
     truncate,
 )
 
 _SHORT_MAX = 12
 """A value of up to this many characters is as easy to compare as a name."""
+_OTHER_SIZES, _MENTIONS_MIN = range(24, 100), 3
+"""Other values get a name if they are longer than a ballot, fit on a line, and occur this often."""
 _CONTEXT = 30  # characters shown before the first difference between long values
 _AS_LISTS = str.maketrans("()", "[]", ",")
 """A trace stores tuples as lists."""
@@ -35,9 +39,16 @@ _AS_LISTS = str.maketrans("()", "[]", ",")
 class SlotValues:
     """`values` come from a trace. With a `size`, long ones are called A, B and so on. A single
     value has nothing to be compared with, so it gets a name only if it is longer than `size`.
+    `others` are named too: the long values that occur often in `messages`, and in several types.
     """
 
-    def __init__(self, slot: object, values: Iterable[Any], size: int | None = None) -> None:
+    def __init__(
+        self,
+        slot: object,
+        values: Iterable[Any],
+        size: int | None = None,
+        messages: Iterable[Any] = (),
+    ) -> None:
         self._slots = slot, log_and_index(slot)[1]
         self._values = {value_key(value): value for value in values}
         self._known: KnownTexts = {}
@@ -48,9 +59,17 @@ class SlotValues:
         if size is not None:
             size = min(size, _SHORT_MAX) if shown[1:] else size
             named = [key for key, it in texts.items() if len(it) > size or shown.count(it) > 1]
-        self._names = dict(zip(named, (it for it in _letters() if it not in shown), strict=False))
         # Snapshots and traces represent a value differently, so they are compared as text.
         self._keys: dict[str, bytes | None] = {}  # None if several values read the same
+        self._add_spellings()
+        self._competing = set(self._keys)
+        self.others = {value_key(it): it for it in _passed_on(messages) if not self.concerns(it)}
+        self._values |= self.others
+        self._add_spellings()
+        self._letters = (it for it in _letters() if it not in shown)
+        self._names = dict(zip(named, self._letters, strict=False))
+
+    def _add_spellings(self) -> None:
         for key, value in self._values.items():
             for text in map(self._spelling, (value, as_value(value))):
                 self._keys[text] = key if self._keys.get(text, key) == key else None
@@ -59,6 +78,8 @@ class SlotValues:
         return describe_data(value, WHOLE, known=self._known).translate(_AS_LISTS)
 
     def _name(self, key: bytes | None) -> str | None:
+        if key in self.others and key not in self._names:  # in the order of their first use
+            self._names[key] = next(self._letters)
         name = self._names.get(key or b"")
         if name is not None:
             self._used.add(name)
@@ -66,7 +87,8 @@ class SlotValues:
 
     def name_of(self, value: Any) -> str | None:
         """Return the name of a value from a message or a snapshot, if it has one."""
-        return self._name(self._keys.get(self._spelling(value))) if self._names else None
+        has_names = self._names or self.others
+        return self._name(self._keys.get(self._spelling(value))) if has_names else None
 
     def label(self, recorded: Any) -> str:
         """Return the name of a value from the trace, or else the value itself."""
@@ -103,9 +125,32 @@ class SlotValues:
         record = opened(item)
         if type(record) is ObjectCopy and self.is_slot(record.fields.get("slot")):
             return True
-        if self._spelling(item) in self._keys:
+        if self._spelling(item) in self._competing:
             return True
         return any(self.concerns(part, depth - 1) for part in parts_of(record))
+
+
+def _passed_on(messages: Iterable[Any]) -> Iterator[Any]:
+    """Yield the long fields that some messages of different types have in common."""
+    found: dict[bytes, tuple[Any, list[str]]] = {}
+    for message in messages:
+        for value in _fields_in(message):
+            found.setdefault(value_key(value), (value, []))[1].append(message_type(message))
+    for value, types in found.values():
+        is_frequent = len(types) >= _MENTIONS_MIN and len(set(types)) > 1
+        if is_frequent and len(describe_data(value, WHOLE)) in _OTHER_SIZES:
+            yield value
+
+
+def _fields_in(value: Any) -> Iterator[Any]:
+    """Yield the fields of a recorded message, and of the records inside it, except requests."""
+    if isinstance(value, list):
+        for item in value:
+            yield from _fields_in(item)
+    elif isinstance(value, dict) and not request_in_data(value):
+        for field in value.values():
+            yield field
+            yield from _fields_in(field)
 
 
 def _letters() -> Iterator[str]:

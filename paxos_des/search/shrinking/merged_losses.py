@@ -22,6 +22,8 @@ SERIES_MAX = 3
 
 
 class SentMessage(NamedTuple):
+    """A message on one link."""
+
     at_us: int
     key: ChoiceKey  # of its loss
     is_lost: bool
@@ -75,7 +77,9 @@ def sent_messages(
     return sent
 
 
-def _partitions(servers: tuple[NodeId, ...], sent: list[SentMessage]) -> Iterator[tuple[Fault, int]]:
+def _partitions(
+    servers: tuple[NodeId, ...], sent: list[SentMessage]
+) -> Iterator[tuple[Fault, int]]:
     """Yield partitions that isolate a node or separate two, each with the losses that it covers."""
     sides = [((node,), tuple(other for other in servers if other != node)) for node in servers]
     sides += [((node,), (other,)) for node, other in combinations(servers, 2)]

@@ -68,7 +68,7 @@ def test_a_message_held_in_a_local_variable_is_named_once(monkeypatch):
 
     for limit in ("STEPS_MAX", "RANKED_MIN"):
         monkeypatch.setattr(f"paxos_des.report.explanation.findings.{limit}", 1)
-    assert re.search(r"reads run's offers, changed in #\d on Offer\(value='first'", run.explain())
+    assert re.search(r"reads offers, changed in #\d on Offer\(value='first'", run.explain())
 
 
 class Counts(Node):

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import pytest
 from failures import assert_explained
-from report.shrunk_runs import shrunk_run
+from report.shrunk_runs import buggy_keys, shrunk_run
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos.mutants.mutant import schedule_path
@@ -79,7 +79,7 @@ def test_a_step_names_the_responses_that_it_counts_and_no_other_variable():
     text = "\n".join(steps_of("serial.duplicate-replies"))
 
     assert re.search(r"← (acceptor-\d) .*\nreads .*replies, .* from \1\n", text)
-    assert set(re.findall(r"reads \S+ (\w+),", text)) == {"replies"}
+    assert set(re.findall(r"reads (\S+),", text)) == {"replies"}
     assert not re.search("from the inbox|only local variables", text)
 
 
@@ -96,6 +96,25 @@ def test_the_built_in_paxos_is_told_in_the_same_way():
 
     assert [one.call.kind for one in steps] == ["Accept", "Prepare", "Prepare", "Promise"]
     assert all(one.texts[1].startswith("has votes[0] = ") for one in steps[1:3])
+
+
+def test_a_long_value_that_is_passed_on_is_spelled_out_once():
+    keys = buggy_keys("own_caspaxos.NoNextPromise") | {"clients": 1, "requests": 4}
+    told = assert_explained(simulate(Scenario.named("own").replace(**keys), schedule=()))
+    legend = dict(re.findall(r"\b([A-Z]) = (\[.*?\])", "\n".join(told.head)))
+    cells = [(one.call, re.search(r"cell=([A-Z])\b", one.texts[0])) for one in told.moments]
+    named = [(call.message.cell, found[1]) for call, found in cells if call and found]
+
+    assert named
+    for cell, name in named:
+        assert legend[name] == str(list(cell))
+
+
+def test_many_losses_share_a_line_but_data_keeps_each():
+    told = assert_explained(Failure.load(schedule_path("proposes-first-reported-vote")).replay())
+    losses = [one for one in told.to_json()["faults"] if one["text"].startswith("fault: lose ")]
+
+    assert re.findall(r"fault: lose (\w+)", str(told)) == [str(len(losses))]
 
 
 class Vote(NamedTuple):
