@@ -61,7 +61,7 @@ def _shrinking_rows(results: Results) -> Iterator[Row]:
     """Compare the variants on the searches in which all of them have shrunk a failure."""
     shrunk = defaultdict[str, list[Result]](list)
     for variants in results.values():
-        for searches in zip(*variants.values(), strict=True):
+        for searches in zip(*variants.values(), strict=False):
             if all(one.failures and one.shrink_s for one in searches):
                 for variant, search in zip(variants, searches, strict=True):
                     shrunk[variant].append(search)

@@ -204,3 +204,14 @@ def test_the_other_commands_run_the_benchmark(command, expected, capsys):
 
     assert import_module(f"experiments.{module}").main(arguments) == 0
     assert expected in capsys.readouterr().out
+
+
+def test_summaries_are_compared_only_where_both_sides_have_shrunk_a_failure():
+    def shrunk(size):
+        return [Result([Sample("random", 1, has_failed=True)], cpu_s=1, shrink_s=2, summary=size)]
+
+    missed = [Result([Sample("random", 1, has_failed=False)], cpu_s=1)]
+    results = {"a": {"old": shrunk(30), "new": shrunk(20)}, "b": {"old": shrunk(90), "new": missed}}
+    *_, last = report(results, ["old", "new"])
+
+    assert last.endswith("| old | 1 | 2.0 | 30 |\n| new | 1 | 2.0 | 20 |")
