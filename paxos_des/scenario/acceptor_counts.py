@@ -13,6 +13,7 @@ from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.keys import parse_keys
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
+from paxos_des.sim.link_words import join_names
 from paxos_des.support.text import warn_about_input
 
 if TYPE_CHECKING:
@@ -80,7 +81,7 @@ def require_roles(groups: Collection[str], counts: Counts) -> None:
     unclear = {key: counts[key] for key in counts if counted_group(groups, key) is None}
     if not unclear:
         return
-    keys = _listed(unclear)
+    keys = join_names(unclear)
     if len(groups) == 1:
         problem = (
             f"all nodes are in one group, so remove {keys} (nodes and failed_nodes count them)"
@@ -94,11 +95,6 @@ def require_roles(groups: Collection[str], counts: Counts) -> None:
     error = UnclearRoleError(problem)
     error.groups, error.counts = groups, unclear
     raise error from None
-
-
-def _listed(keys: Collection[str]) -> str:
-    *others, last = keys
-    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _replacements(groups: Collection[str], counts: Counts) -> str:
@@ -138,7 +134,7 @@ def warn_of_ignored_counts(
                 counts[key] = count
     if counts:
         warn_about_input(
-            f"{where}: {_listed(counts)} {'has' if len(counts) == 1 else 'have'} no effect, "
+            f"{where}: {join_names(counts)} {'has' if len(counts) == 1 else 'have'} no effect, "
             "because the file does not name this protocol; name it there, or run the command "
             f"with {_replacements(groups, counts)}"
         )
