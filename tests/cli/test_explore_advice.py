@@ -49,6 +49,16 @@ def test_the_scope_that_a_limit_suggests_is_accepted_and_finishes(options, monke
     assert "2 acceptors" in smaller[1]
 
 
+def test_a_group_with_failed_nodes_keeps_its_size_and_so_its_quorum(monkeypatch):
+    Path("mine.py").write_text(SOURCE.format(value=1))
+    monkeypatch.setattr(exploration, "TICKS_PER_LOOK", 1)
+    monkeypatch.setattr(exploration, "BYTES_PER_STATE", 2**40)
+
+    printed = in_process("explore", "mine.py", "--set", "failed_acceptors=1")[1]
+
+    assert re.findall(r"--set ([\w.]+=\d+)", printed) == ["nodes.leader=2"]
+
+
 def test_a_count_that_restarts_is_explained(capsys, monkeypatch):
     monkeypatch.setattr(command, "TELL_EVERY_S", 0)
     progress = command._StateCount()
