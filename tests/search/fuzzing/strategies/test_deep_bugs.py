@@ -1,5 +1,6 @@
 """Bugs that need patient clients, two rivals on one side, or a message from before a crash."""
 
+from functools import partial
 from itertools import pairwise
 
 import pytest
@@ -88,8 +89,10 @@ def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
 def test_the_bug_is_found_in_a_run_that_the_correct_protocol_passes(correct, bug):
     search = StepFaults(correct.replace(protocol=bug), CHECKS)
 
-    first_seed = sized(ci=320, full=0) if bug is FailsOverwritten else 0  # it is found late
-    found = next(one for one in map(search.attempt, range(first_seed, 1_500)) if one.violation)
+    attempt, first_seed = search.attempt, 0
+    if bug is FailsOverwritten:  # only one kind of run finds it, in one of several hundred seeds
+        attempt, first_seed = partial(search.attempt_part, "faults at steps"), sized(ci=520, full=0)
+    found = next(one for one in map(attempt, range(first_seed, 1_500)) if one.violation)
 
     schedule, fixed = found.schedule(), found.scenario.replace(protocol=correct.protocol)
     assert could_be_drawn(correct, schedule)
