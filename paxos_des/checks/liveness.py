@@ -221,6 +221,7 @@ class Liveness(Check):
       cut nor held, or if a client reaches no such node.
     - So it is if the run ends before the deadline of a later request that may be stuck: it has
       waited for half the deadline, or for a tenth and twice as long as any answered one.
+    - A run with no request, no recovery and no slot to catch up on is `not checked`.
 
     The check reports violations at the end of the run. Only a search ends a long run early.
     """
@@ -242,6 +243,7 @@ class Liveness(Check):
         # What the nemesis says of itself: "bounded" or "unbounded"; None without a nemesis.
         self._nemesis: str | None = None
         self._is_healed = False
+        self._has_waited = False  # for a response or a recovery
         self._fault_us, self._fault_number = 0, -1
         self._lasts_until_us = 0  # of faults that began at a step: the run may end before
         self._open: dict[Command, InvokeEvent] = {}
@@ -294,7 +296,11 @@ class Liveness(Check):
             return "not checked"
         is_untested = self._given_up is not None and self._answered_us < self._fault_us
         is_unknown = self._why_open is not None or is_untested
-        return "unknown" if is_unknown and self.violation is None else super().verdict
+        if is_unknown and self.violation is None:
+            return "unknown"
+        return (
+            super().verdict if self.violation or self._has_waited or self._target else "not checked"
+        )
 
     def why_unknown(self) -> str:
         since = " after the last fault" if self._fault_number >= 0 else ""
@@ -449,7 +455,7 @@ class Liveness(Check):
         return _Missed(start_us + self._deadline_us, message, (begun.index,), name)
 
     def _on_recovering(self, entry: RecoveringEvent) -> None:
-        self._waiting.recovering[entry.node] = entry
+        self._waiting.recovering[entry.node], self._has_waited = entry, True
         self._restarted_us.pop(entry.node, None)
 
     def _on_recovered(self, entry: RecoveredEvent) -> None:
@@ -503,6 +509,7 @@ class Liveness(Check):
             self._learned[entry.node].restart()
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
+        self._has_waited = True
         if (entry.node, entry.command.sequence) not in self._unsent:
             self._open.setdefault(entry.command, entry)
 
