@@ -2,6 +2,8 @@
 
 import json
 import random
+import re
+import tomllib
 import warnings
 from typing import NamedTuple
 
@@ -25,6 +27,11 @@ class Greeter(Node):
 
     def on_message(self, *_):
         self.reached(self.name)
+
+
+class Server(Node):
+    def on_request(self, request):
+        self.reply(request)
 
 
 SHORT = Scenario(requests=0, horizon="10ms", stop_when="horizon")
@@ -94,6 +101,33 @@ def test_a_fault_at_time_0_warns_exactly_if_a_message_escapes_it(transport, kind
     run = simulate(SHORT.replace(protocol=Greeter, faults=faults, transport=transport))
 
     assert len(warnings_with("start-up", recwarn)) == run.reached.get(target, 0)
+
+
+@pytest.mark.parametrize("transport", ["datagram", "ordered"])
+@pytest.mark.parametrize("kind", ["cut", "hold", "partition"])
+@pytest.mark.parametrize(
+    ("keys", "link"),
+    [
+        ({"protocol": Greeter}, ["node-0", "node-1"]),
+        ({"protocol": Server, "requests": 1, "clients": 1, "nodes": 1}, ["client-0", "node-0"]),
+        ({"leaders": 1}, ["leader-0", "acceptor-0"]),
+    ],
+)
+def test_the_advised_trigger_lets_no_message_escape(keys, link, kind, transport, recwarn):
+    scenario = SHORT.replace(**keys, transport=transport, delay="1ms")
+    fault = {kind: [[name] for name in link] if kind == "partition" else link}
+
+    def has_escaped(start):
+        run = simulate(scenario.replace(faults=[start | fault]), record="trace")
+        return link[1] in run.reached or any(
+            one["node"] == link[1] and one["event"] not in ("nemesis", "drop")
+            for one in run.trace
+            if one["time_us"] == 1_000
+        )
+
+    assert has_escaped({"at": "0s"})
+    (warning,) = warnings_with("start-up", recwarn)
+    assert not has_escaped(tomllib.loads(re.search("on={.*}", warning)[0]))
 
 
 @pytest.mark.parametrize("target", ["node-1", "node-2"])
