@@ -530,7 +530,7 @@ def test_a_keyword_has_an_effect_unless_each_table_of_keys_replaces_it(other, is
     [
         (
             f"--protocol '{Path(__file__).as_posix()}:Silent' --vary drop=0",
-            "no node has on_request",
+            "or latency: clients send no requests, because no node has on_request",
         ),
         ("--vary requests=0,3", "with requests=0: requests is 0."),
     ],
@@ -539,6 +539,12 @@ def test_a_row_without_requests_says_why(options, reason, tmp_path):
     table, said = printed(options, tmp_path)
 
     assert table["availability"].isna().sum() == said.count(reason) == 1
+
+
+def test_a_reason_that_holds_in_every_row_names_no_row(tmp_path):
+    _, said = printed("--set requests=0 --vary acceptors=1,3", tmp_path)
+
+    assert "There is no availability, throughput or latency: requests is 0." in said
 
 
 @seeds(8)
