@@ -87,13 +87,18 @@ class TrailWriter(StepWriter):
             path = update.path[: next(ends, None)]
             name, held = describe_path(path), value_at(promise.before, path)
             has = f"no longer has {name}" if held is ABSENT else f"has {name} = {self._value(held)}"
-            yield f"{has}, set in #{vote.number}"
+            is_unchanged = held is ABSENT or is_same(held, value_at(vote.after, path))
+            yield f"{has}, {'set in' if is_unchanged else 'changed since'} #{vote.number}"
 
     def _reported_votes(self, promise: HandlerCall) -> str:
-        reports = reports_before(self._story, "VoteCast", promise.event)
-        own = (entry["what"] for entry in reports if entry["node"] == promise.node)
-        latest = {describe_slot(report["slot"]): report for report in own}
-        slot = describe_slot(self._story.violated_slot)
+        story, latest = self._story, {}
+        # A report waits until its vote is durable, so it can follow the promise in the trace.
+        for entry in reports_before(story, "VoteCast", len(story.entries)):
+            step = story.recorder.owner(entry["index"])
+            is_earlier = step.number < promise.number if step else entry["index"] < promise.event
+            if is_earlier and entry["node"] == promise.node:
+                latest[describe_slot(entry["what"]["slot"])] = entry["what"]
+        slot = describe_slot(story.violated_slot)
         text = f"has not voted in {slot}"
         if vote := latest.pop(slot, None):
             value, ballot = self.words.values.label(vote["value"]), describe_ballot(vote["ballot"])

@@ -32,7 +32,8 @@ _SHORT_MAX = 12
 _OTHER_SIZES, _MENTIONS_MIN = range(24, 100), 3
 """Other values get a name if they are longer than a ballot, fit on a line, and occur this often."""
 _CONTEXT = 30  # characters shown before the first difference between long values
-_AS_LISTS = str.maketrans("()", "[]", ",")
+_TUPLE_OR_STRING = re.compile(r"""\(|,?\)|'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*\"""")
+_AS_LIST = {"(": "[", ")": "]", ",)": "]"}
 """A trace stores tuples as lists."""
 
 
@@ -75,7 +76,8 @@ class SlotValues:
                 self._keys[text] = key if self._keys.get(text, key) == key else None
 
     def _spelling(self, value: Any) -> str:
-        return describe_data(value, WHOLE, known=self._known).translate(_AS_LISTS)
+        text = describe_data(value, WHOLE, known=self._known)
+        return _TUPLE_OR_STRING.sub(lambda it: _AS_LIST.get(it[0], it[0]), text)
 
     def _name(self, key: bytes | None) -> str | None:
         if key in self.others and key not in self._names:  # in the order of their first use

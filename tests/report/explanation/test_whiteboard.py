@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections import namedtuple
 from random import Random
 from typing import NamedTuple
 
@@ -9,7 +10,7 @@ import pytest
 from failures import assert_explained
 from report.shrunk_runs import buggy_keys, shrunk_run
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
 from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.value_text import describe_data
@@ -154,3 +155,77 @@ def test_a_folded_loop_keeps_the_iterations_of_the_violated_slot():
     assert "more iterations" in listing
     assert "learns 'value 11' in slot 11" in listing
     assert "learns 'value 0' in slot 11" in listing
+
+
+Prepare, Promise = namedtuple("Prepare", "ballot slot"), namedtuple("Promise", "ballot vote")  # noqa: PYI024
+Accept, Accepted = namedtuple("Accept", "ballot slot value"), namedtuple("Accepted", "ballot slot")  # noqa: PYI024
+
+
+class Forgetful(Node):
+    """Keeps its vote only in memory."""
+
+    def on_message(self, sender, message):
+        self.storage["promised"] = message.ballot
+        if isinstance(message, Prepare):
+            self.report(PromiseMade(message.ballot))
+            self.send(sender, Promise(message.ballot, self.vote))
+        else:
+            self.report(VoteCast(0, message.ballot, message.value))
+            self.vote = message.ballot, message.value
+            self.send(sender, Accepted(message.ballot, 0))
+
+    def on_start(self):
+        self.vote = None
+
+    def report(self, _):
+        pass
+
+
+class Reporting(Forgetful):
+    def report(self, what):
+        self.emit(what)
+
+
+class Careless(Node):
+    """Ignores the votes in its promises."""
+
+    params = {"second_at": 0.2}  # noqa: RUF012
+
+    def on_start(self):
+        self.ballot, self.replies = int(self.name[-1]) + 1, 0
+        self.set_timer("go", 0.001 if self.ballot == 1 else self.params["second_at"])
+
+    def on_timer(self, _):
+        self.send("acceptor-0", Prepare(self.ballot, 0))
+
+    def on_message(self, sender, message):
+        if isinstance(message, Promise):
+            self.send(sender, Accept(self.ballot, 0, f"v{self.ballot}"))
+        else:
+            self.learned(0, f"v{self.ballot}")
+
+
+def summary_with(acceptor, **keys):
+    protocol, nodes = {"acceptor": acceptor, "proposer": Careless}, {"acceptor": 1, "proposer": 2}
+    scenario = Scenario(protocol=protocol, nodes=nodes, requests=0, delay="10ms", fsync="5ms")
+    return simulate(scenario.replace(**keys), seed=0).explain()
+
+
+@pytest.mark.parametrize("second_at", [0.028, 0.2])
+def test_a_promise_has_the_vote_that_was_not_yet_durable_when_it_was_made(second_at):
+    assert "has voted for v1 in slot 0" in summary_with(Reporting, params={"second_at": second_at})
+
+
+def test_a_vote_is_said_to_have_set_only_the_value_that_it_did_set():
+    restart = {"at": "100ms", "crash": "acceptor-0", "duration": "5ms"}
+
+    assert "has vote = (1, 'v1'), set in #" in summary_with(Forgetful)
+    assert "has vote = None, changed since #" in summary_with(Forgetful, faults=[restart])
+
+
+@pytest.mark.parametrize("other", ["move piece 11,2 (a)", "move piece 1,12 [a]"])
+def test_a_name_stands_only_for_its_own_value(other):
+    own = "move piece 1,12 (a)"
+    values = SlotValues(0, [own, [own], "another long value"], size=12)
+
+    assert [values.name_of(one) for one in (own, (own,), other, (other,))] == ["A", "B", None, None]
