@@ -44,9 +44,9 @@ class _StateCount:
 
 
 def _free_file(failure: Failure, folder: Path) -> Path:
-    """Return a file that holds no other failure, and whose name `fuzz` never uses."""
+    """Return a file that holds no other failure."""
     for number in count(1):
-        file = folder / f"{signature(failure)}-explored{f'-{number}' if number > 1 else ''}.json"
+        file = folder / f"{signature(failure)}{f'-{number}' if number > 1 else ''}.json"
         if not os.path.lexists(file) or _holds(file, failure):
             break
     return file

@@ -1,9 +1,8 @@
 """Gives every protocol in a sweep the same client, cluster size and failures.
 
 In a comparison, `acceptors` and `failed_acceptors` apply to a custom protocol unless `nodes` or
-`failed_nodes` gives it a count of its own. So do `leaders` and `failed_leaders`, if it has such a
-group. A parameter such as `params.election_timeout` applies to the protocols that declare it. A
-`client_routing` that the user chose is kept.
+`failed_nodes` gives it a count of its own. A parameter such as `params.election_timeout` applies to
+the protocols that declare it. A `client_routing` that the user chose is kept.
 """
 
 from collections.abc import Iterable, Mapping
@@ -107,8 +106,8 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     if not protocol.kinds:
         return _completed(common, changes)
     if "failed_acceptors" in common.fields:
-        shared = _shared_counts(common, protocol, changes)
-        changes = shared | _shared_leaders(common, protocol, changes) | changes
+        _warn_of_unshared_leaders(common, protocol, changes)
+        changes = _shared_counts(common, protocol, changes) | changes
     if "acceptors" in changes and _keeps_own_size(common, protocol, changes):
         del changes["acceptors"]
     # As in Paxos, `failed_acceptors` adds to `failed_nodes`, but replaces its own earlier value.
@@ -186,18 +185,15 @@ def _shared_counts(
     return counts
 
 
-def _shared_leaders(
+def _warn_of_unshared_leaders(
     common: Scenario, protocol: ProtocolDefinition, changes: Mapping[str, Any]
-) -> dict[str, int]:
-    """Return what `_shared_counts` does, for leaders. Many protocols have no such group."""
+) -> None:
+    """Warn that fixed counts of leaders apply only to Paxos, unless this protocol has its own."""
     given = common.given_keys | {key.partition(".")[0] for key in changes}
-    counts: dict[str, int] = {}
     if group := counted_group(protocol.kinds, "leaders"):
-        if "leaders" in given and group not in _sized_groups(common, protocol, changes):
-            counts["leaders"] = common.leaders
-        if "failed_leaders" in given and "failed_nodes" not in given:
-            counts["failed_leaders"] = common.failed_leaders
-    return counts
+        for key in ("leaders", "failed_leaders"):
+            if key in given and key not in changes and (own := ROLE_KEYS[key]) not in given:
+                warn_about_input(f"in a comparison, {key} is only for Paxos (set {own}.{group})")
 
 
 def _sized_groups(

@@ -69,7 +69,7 @@ def test_a_count_that_restarts_is_explained(capsys, monkeypatch):
     assert ["starts over" in line for line in lines] == [False, False, True, True]
 
 
-def test_no_search_replaces_the_file_of_another():
+def test_explore_never_replaces_the_file_of_another_failure():
     Path("mine.py").write_text(SOURCE.format(value="self.name"))
 
     def files_after(words):
@@ -79,5 +79,4 @@ def test_no_search_replaces_the_file_of_another():
     first = files_after("explore")
 
     assert first == files_after("explore")
-    assert first < (second := files_after("fuzz -x --jobs 1"))
-    assert second < files_after("explore --set acceptors=1")
+    assert first < files_after("explore --set acceptors=1")

@@ -14,6 +14,7 @@ from shell import assert_refuses, in_process
 
 from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.search import Failure
+from paxos_des.support.text import InputWarning
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.plan import points_of
 from paxos_des.testing import scenarios
@@ -263,13 +264,17 @@ def test_leaders_count_their_group():
 
 
 @pytest.mark.parametrize("protocol", ["multi-paxos", "mine.py"])
-def test_leaders_apply_to_each_compared_protocol(protocol):
+def test_a_comparison_says_how_to_count_the_leaders_of_a_custom_protocol(protocol):
     Path("plan.toml").write_text(f'[scenario]\nprotocol="{protocol}"\nleaders=4\nfailed_leaders=1')
     plan = read_plan("plan.toml", further={"protocol": ["multi-paxos", "mine.py"]})
 
-    points, _ = points_of(plan["vary"], plan["scenario"])
+    with pytest.warns(InputWarning, match=r"only for Paxos \(set (failed_)?nodes\.leader\)"):
+        points, _ = points_of(plan["vary"], plan["scenario"])
+    own = {"nodes.leader": [4], "failed_nodes.leader": [1]}
+    advised, _ = points_of(plan["vary"] | own, plan["scenario"])
 
-    assert [counts(one.scenario, "leader") for one in points] == [(4, 1), (4, 1)]
+    assert [counts(one.scenario, "leader") for one in points] == [(4, 1), (3, 0)]
+    assert counts(advised[-1].scenario, "leader") == (4, 1)
 
 
 def test_one_group_has_no_separate_count_of_leaders():

@@ -38,7 +38,7 @@ class Asker(Node):
 
 
 def copies_of_asker(fault_us, slowest="1s", duplicate=0.0):
-    """Return the number and the delay of each copy, if the first answer after that time begins a cut."""
+    """Return each copy's number and delay, if the first answer after that time begins a cut."""
     delay = f"quantiles 0:1ms 0.999:1ms 1:{slowest}"
     scenario = Scenario(
         protocol=Asker, nodes=3, requests=0, delay=delay, duplicate=duplicate, horizon="70ms"
@@ -58,7 +58,9 @@ def copies_of_asker(fault_us, slowest="1s", duplicate=0.0):
     fates = made[0].fates()
     copies = [(one.key.copy, one.answer) for one in fates if one.key.kind == "duplicate-delay"]
     # A random duplicate never arrives as well.
-    assert [type(getattr(item, "message", None)) for item in inputs].count(Answer) == 5 + len(copies)
+    assert [type(getattr(item, "message", None)) for item in inputs].count(Answer) == 5 + len(
+        copies
+    )
     return copies
 
 
