@@ -57,7 +57,7 @@ ONCE = OWN.replace(protocol=Quiet, nodes=5, client_retries="off")
 @pytest.mark.quality
 @pytest.mark.parametrize("retries", ["on", "off"])
 def test_at_most_a_twentieth_of_the_schedules_answer_nothing(retries):
-    report = fuzz(ONCE.replace(client_retries=retries), sized(ci=40, full=1_000))
+    report = fuzz(ONCE.replace(client_retries=retries), sized(ci=100, full=1_000))
 
     assert report.verdict == "ok"
     assert report.unknown <= report.schedules / 20
