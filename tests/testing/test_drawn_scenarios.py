@@ -144,7 +144,8 @@ def test_fixed_keys_are_kept_and_the_other_ones_fit_them(fixed):
     ("fixed", "message"),
     [
         ({"aceptors": 3}, "did you mean 'acceptors'"),
-        ({"protocol": Silent, "leaders": 2}, "only the built-in Paxos"),
+        ({"protocol": Silent, "phase1": "stable"}, "only the built-in Paxos"),
+        ({"protocol": Silent, "leaders": 2}, "one group, so remove leaders"),
         ({"reads": "lease", "phase1": "per-slot"}, "reads: expected log"),
     ],
 )
