@@ -172,7 +172,9 @@ def stall_end_us(event: TraceEvent) -> int:
 
 class EmitEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="emit"):
     """A custom event from the protocol. A `PromiseMade` or `VoteCast` also gets a `ballot_rank`,
-    a list of integers that sorts like its ballot.
+    a list of integers that sorts like its ballot. If a crash keeps only some of the writes before
+    such a report, the node may or may not have stored it, so the trace has a `LostReport` instead,
+    with `slot`, `ballot_rank` and `is_vote`.
     """
 
     what: Any

@@ -163,10 +163,10 @@ def test_whatever_is_saved_or_printed_records_only_the_number():
     )
 
     for keys in scenarios:
-        assert {key: keys[key] for key in keys if key.endswith("rules")} == {"rules": 3}
+        assert {key: keys[key] for key in keys if key.endswith("rules")} == {"rules": 4}
     assert "rules" in failure_of(token_of(failure)).scenario.given_keys
     for code in (repr(run), repr(failure.replay())):
-        assert re.findall(r"\w*rules=\w+", code) == ["rules=3"]
+        assert re.findall(r"\w*rules=\w+", code) == ["rules=4"]
 
 
 @pytest.mark.parametrize("rules", [1, 2, 3])

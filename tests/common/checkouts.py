@@ -17,7 +17,7 @@ from sizes import sized
 
 COMPARED = (
     "66b47dc7", "9c2dc33c", "f271d9bb", "72a71c61", "8d1b551b", "ac199003", "a1c57829", "9f4b1259",
-    "19f6274b",
+    "19f6274b", "92f9d0a2",
 )  # fmt: skip
 """The releases that today's code is compared with. Add each new one."""
 SEED = int(os.environ.get("COMPARE_SEED", "0"))

@@ -128,7 +128,7 @@ def save_bug(name):
 
 @pytest.mark.usefixtures("few_similar_runs", "no_fresh_process", "restored_import_path")
 @pytest.mark.parametrize("name", PROTOCOLS)
-@pytest.mark.parametrize("release", ["a1c57829", "9f4b1259", "19f6274b", None])
+@pytest.mark.parametrize("release", ["a1c57829", "9f4b1259", "19f6274b", "92f9d0a2", None])
 def test_a_saved_bug_reproduces_until_it_is_fixed(release, name, tmp_path, monkeypatch):
     from checkouts import call_in  # noqa: PLC0415 - a release runs this file, too
     from shell import in_process  # noqa: PLC0415

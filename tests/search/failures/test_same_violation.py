@@ -116,8 +116,8 @@ def test_such_a_token_is_unknown_if_only_old_rules_fail_after_an_edit():
     code, reason = replayed(token)
 
     assert code == 3
-    assert "--set rules=3" in reason
-    assert replayed(token, "--set", "rules=3")[0] == 0
+    assert "--set rules=4" in reason
+    assert replayed(token, "--set", "rules=4")[0] == 0
 
 
 def test_a_fix_is_tested_under_todays_rules_unless_others_are_set():
@@ -135,7 +135,7 @@ def test_a_fix_is_tested_under_todays_rules_unless_others_are_set():
 def test_todays_rules_are_advised_only_if_the_schedule_passes_under_them(statement, is_old):
     code, reason = replayed(saved(statement, rules=1)[0])
 
-    assert (code, "--set rules=3" in reason) == (1, is_old)
+    assert (code, "--set rules=4" in reason) == (1, is_old)
 
 
 def test_a_replay_names_an_attribute_that_todays_rules_ignore():
@@ -143,7 +143,7 @@ def test_a_replay_names_an_attribute_that_todays_rules_ignore():
     statement = f"{entry}; entry.term = self.name; self.learned(1, entry)"
     file, _ = saved(statement, "agreement", rules=1)
 
-    code, printed, _ = in_process("replay", file, "--set", "rules=3")
+    code, printed, _ = in_process("replay", file, "--set", "rules=4")
 
     assert (code, "differ only in `term`" in printed) == (0, True)
 
