@@ -1,5 +1,6 @@
 """A value costs what its objects cost, and sharing them changes no comparison."""
 
+from collections import Counter
 from dataclasses import dataclass
 from functools import reduce
 from typing import NamedTuple
@@ -13,6 +14,8 @@ from paxos_des import Node, Scenario, same_value, simulate
 from paxos_des.node.values import copy_of, recorded, to_json
 from paxos_des.node.values.restoring import restored
 from paxos_des.node.values.shared_parts import is_compact
+from paxos_des.report.snapshots import DEPTH_MAX, parts_of
+from paxos_des.report.story import slot_values
 
 
 class Pair(NamedTuple):
@@ -125,3 +128,17 @@ def test_a_difference_at_the_start_of_a_chain_is_found_and_explained(block):
     assert run.first_violation.check == "agreement"
     assert len(run.first_violation.message) < 10_000
     assert "node-1" in run.explain()
+
+
+def test_an_explanation_visits_a_shared_part_once_for_each_depth(monkeypatch):
+    run, visited = run_of(Pair, 12, liar="node-1"), []
+
+    def visit(item):
+        visited.append(item)  # kept, so that its `id` is not reused
+        return parts_of(item)
+
+    monkeypatch.setattr(slot_values, "parts_of", visit)
+
+    run.explain()
+
+    assert 0 < max(Counter(map(id, visited)).values()) <= DEPTH_MAX
