@@ -180,8 +180,8 @@ def test_a_failure_with_the_number_is_read_without_a_run(rules, monkeypatch):
 
 
 def test_a_later_number_is_refused():
-    with pytest.raises(InputError, match=r"rules: expected .* 3, got 4"):
-        Scenario(rules=4)
+    with pytest.raises(InputError, match=r"rules: expected .* 4, got 5"):
+        Scenario(rules=5)
 
 
 def test_what_show_says_of_an_old_file(old, tmp_path, monkeypatch, snapshot):
