@@ -40,7 +40,7 @@ endif
 
 .DEFAULT_GOAL := help
 .PHONY: other-python snapshots newest extras pythons windows deep quality real-time
-.PHONY: lint-ruff lint-format lint-types lint-layers lint-cycles oldest-marked oldest-directories
+.PHONY: lint-ruff lint-format lint-types lint-layers lint-cycles install-oldest oldest-marked oldest-directories
 .PHONY: help demo test suite lint slow oldest browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers clean
 
 help:  ## list these targets
@@ -91,6 +91,8 @@ quality: .venv/slow.stamp  ## test how well bugs are found and shrunk, and the s
 	@$(call pytest,.venv) -m quality tests --ignore tests/browser
 
 oldest: oldest-marked oldest-directories spawn compare  ## test the oldest Python and packages, and compare with earlier releases
+
+install-oldest: .cache/lowest/made.stamp
 
 oldest-marked: .cache/lowest/made.stamp
 	@echo "oldest: the fast tests, and those marked as depending on the interpreter"

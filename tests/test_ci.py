@@ -101,18 +101,33 @@ def test_make_test_has_tests_of_every_package_and_of_the_main_uses(kinds):
     assert tested >= {*packages, "test_main_uses.py"}
 
 
+MAKEFILE = """
+newest:
+	@echo ran $@
+install-oldest:
+	@true
+test browser:
+	@echo ran $@; false
+slow:
+	@echo ran $@; $(if $(BESIDE),cat to-slow; echo > to-oldest;) echo "cost:    9.0 CPU-s  cheap"
+oldest:
+	@echo ran $@; $(if $(BESIDE),echo > to-slow; cat to-oldest;) echo "cost:   10.0 CPU-s  costly"
+"""
+
+
 @pytest.fixture
 def run_ci(tmp_path):
     """Run the real script with a Makefile in which two stages fail."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    rules = "newest slow oldest:\n\t@echo ran $@\ntest browser:\n\t@echo ran $@; false\n"
-    (tmp_path / "Makefile").write_text(rules)
+    (tmp_path / "Makefile").write_text(MAKEFILE)
+    for pipe in ("to-slow", "to-oldest"):
+        os.mkfifo(tmp_path / pipe)
     for program in ("chromium", "npm"):  # so that they are not installed
         (tmp_path / program).touch(0o755)
 
-    def run(*stages):
-        environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
-        command = [tmp_path / ".ci/run", *stages]
+    def run(*stages, **variables):
+        environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}", **variables}
+        command = ["timeout", "120", tmp_path / ".ci/run", *stages]
         return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
 
     return run
@@ -123,6 +138,14 @@ def test_all_stages_run_and_the_failed_ones_are_reported_together(run_ci):
 
     assert (done.returncode, re.findall(r"ran (?!newest)(\w+)", done.stdout)) == (1, STAGES)
     assert done.stdout.endswith(".ci/run test browser\n")
+
+
+def test_oldest_runs_beside_the_other_stages_and_all_costs_are_reported(run_ci):
+    done = run_ci("slow", "oldest", BESIDE="each stage waits for the other")
+
+    assert done.returncode == 0
+    assert re.findall(r"(?m)^ +\S+ CPU-s +(.*)", done.stdout) == ["costly [oldest]", "cheap [slow]"]
+    assert re.findall(r"ci: (\w+) passed in \d+ s, \d+ CPU-s", done.stdout) == ["slow", "oldest"]
 
 
 def test_one_stage_can_be_repeated(run_ci):

@@ -30,7 +30,7 @@ def run_pytest(tmp_path):
     for name in "abc":
         (tmp_path / f"test_{name}.py").write_text(LEAKS)
     environment = {"PYTHONPATH": str(ROOT / "tests/common"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    environment["PYTHONHASHSEED"] = "0"
+    environment |= {"PYTHONHASHSEED": "0", "FULL_SIZE": "0"}
 
     def run(*options):
         return subprocess.run(
@@ -70,6 +70,47 @@ def test_every_kind_of_failure_is_reported_with_a_command_for_its_file(run_pytes
 @pytest.mark.parametrize("options", [["-k", "no_such_name"], ["test_a.py", "test_missing.py"]])
 def test_a_wrong_selection_does_not_pass(run_pytest, options):
     assert run_pytest("--jobs=2", *options).returncode != 0
+
+
+COSTLY = """
+import subprocess, sys, pytest
+
+BURN = "import time\\nwhile time.process_time() < 0.1: pass\\nprint(flush=True); input()"
+
+def burn():
+    pipes = dict.fromkeys(["stdin", "stdout"], subprocess.PIPE)
+    worker = subprocess.Popen([sys.executable, "-S", "-c", BURN], **pipes)
+    worker.stdout.readline()
+    return worker
+
+RUNNING = []
+
+@pytest.mark.parametrize("case", [1, 2])
+def test_worker_still_runs(case): RUNNING.append(burn())
+
+@pytest.mark.parametrize("case", [1, 2])
+def test_worker_has_ended(case): burn().communicate(b"\\n")
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_exempt(): [burn().communicate(b"\\n") for _ in range(2)]
+"""
+
+
+@pytest.mark.parametrize(("option", "code"), [("--budget", 1), ("--jobs=1", 0)])
+def test_the_cases_and_workers_of_a_function_share_its_budget(run_pytest, tmp_path, option, code):
+    (tmp_path / "test_costly.py").write_text(COSTLY)
+    (tmp_path / "conftest.py").write_text(
+        "import costs; costs.BUDGET_S, costs.GATE_FACTOR = 0.15, 99"
+    )
+
+    done = run_pytest(option, "test_costly.py")
+
+    offenders = re.findall(r"::(\w+) \(over budget", done.stdout)
+    assert (done.returncode, {*offenders}) == (
+        code,
+        {"test_worker_still_runs", "test_worker_has_ended"},
+    )
+    assert "::test_exempt\n" in done.stdout
 
 
 def examples():
