@@ -120,7 +120,8 @@ def steps_of(scenario: Scenario) -> tuple[int, int]:
         for leader in scenario.leader_names
         for voter in scenario.roles.voters
     )
-    delay_us = delays[len(delays) // 2]
+    is_alone = len(scenario.roles.servers) == 1  # its link to itself says nothing
+    delay_us = median_us(scenario.delay) if is_alone else delays[len(delays) // 2]
     step_us = min(delay_us // STEPS_PER_DELAY, scenario.horizon_us // (steps_max + 1))
     return round_below(max(1, step_us)), steps_max
 

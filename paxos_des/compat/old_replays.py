@@ -5,12 +5,19 @@ from contextlib import suppress
 from dataclasses import replace
 
 from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.overrides import fault_of
+from paxos_des.cluster.run import Run
 from paxos_des.compat.inferred_rules import unsound_rules
 from paxos_des.compat.old_errors import is_lifted_ban
 from paxos_des.errors import NotSimulatedError
+from paxos_des.names import NodeId
 from paxos_des.scenario.keys import NEWEST_RULES
 from paxos_des.search.failures.failure import Failure, is_same_bug, is_same_violation, is_saved_run
 from paxos_des.search.fixes.verdict import Replayed
+from paxos_des.sim.events import DropEvent, SendEvent
+
+LAST_WITH_OWN_LOSSES = 3
+"""Up to these `rules`, a node's message to itself could be lost without a crash."""
 
 
 def replay_with_old_rules(
@@ -26,6 +33,9 @@ def replay_with_old_rules(
         failure = _with_keys(failure, {"rules": NEWEST_RULES})
     replayed = judge(failure)
     keys = _rules_to_blame(replayed)
+    if replayed.verdict == "violated" and (node := _loser_of_own_message(replayed.run)):
+        note = f"This run loses a message from {node} to itself, which can no longer occur"
+        replayed = replace(replayed, reason=f"{replayed.reason}. {note}")
     if not keys:
         return replayed
     options = " ".join(f"--set {key}={value}" for key, value in keys.items())
@@ -43,6 +53,30 @@ def replay_with_old_rules(
         )
         return Replayed(failure, "unknown", reason, run)
     return judge(_with_keys(failure, keys))
+
+
+def _loser_of_own_message(run: Run | None) -> NodeId | None:
+    """Return a node whose message to itself the run loses, by an override or a fault `fail`."""
+    if run is None or run.first_violation is None or run.scenario.rules > LAST_WITH_OWN_LOSSES:
+        return None
+    scenario, overrides = run.scenario, run.overrides
+    kinds = scenario.fault_kinds | {fault.kind for fault in filter(None, map(fault_of, overrides))}
+    is_on_loop = any(len(set(one.key.place)) < len(one.key.place) for one in overrides)
+    may_fail = scenario.roles.loops and ("fail" in kinds or scenario.has_timed_failures)
+    if not (is_on_loop or may_fail) or run.first_violation.runaway:  # a trace takes another run
+        return None
+    senders: dict[int, NodeId] = {}
+    with quiet_nodes():
+        for event in run.trace:
+            if isinstance(event, SendEvent):
+                senders[event.index] = event.node
+            elif (
+                isinstance(event, DropEvent)
+                and event.reason in ("loss", "stopped")
+                and senders.get(event.message_id) == event.node
+            ):
+                return event.node
+    return None
 
 
 def _reproduces(failure: Failure) -> bool:

@@ -34,7 +34,9 @@ from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.disk import Disk, DiskFaultModel
+from paxos_des.sim.events import SendEvent
 from paxos_des.sim.machine import Machine
+from paxos_des.sim.network import Link, Network
 from paxos_des.sim.processes import Processes
 from paxos_des.sim.storage import When
 from paxos_des.support.first_release import compat, has_old_hooks
@@ -100,6 +102,22 @@ class _GuessedInboxes(Machine):
     processes_type = _GuessingProcesses
 
 
+class _LossyLoops(Network):
+    """`rules = 3`: an override can lose or duplicate a node's message to itself."""
+
+    def _is_reliable(self, link: Link) -> bool:  # noqa: ARG002 - as in the base class
+        return False
+
+
+class _LosesOwnMessages(Machine):
+    """`rules = 3`: a failed node loses its messages to itself."""
+
+    __slots__ = ()
+
+    def keeps_while_failed(self, envelope: SendEvent) -> bool:  # noqa: ARG002 - as in the base class
+        return False
+
+
 class _StubbornClient(ConnectingClient):
     """`rules = 2`: a client may stay with a silent node that it asked after a slow server."""
 
@@ -147,6 +165,9 @@ class OldBuilder(Builder):
             self.machine_type = with_rule(self.machine_type, _SameSeeds)
         if scenario.inbox_rules == "v1":
             self.machine_type = with_rule(self.machine_type, _GuessedInboxes)
+        if scenario.rules <= 3:  # noqa: PLR2004 - a version
+            self.network_type = with_rule(self.network_type, _LossyLoops)
+            self.machine_type = with_rule(self.machine_type, _LosesOwnMessages)
         if scenario.rules == 2 and retries_early(scenario):  # noqa: PLR2004 - a version
             self.sticky_type = _StubbornClient
         if scenario.rules == 1:  # the older rules below take precedence

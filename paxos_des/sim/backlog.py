@@ -21,7 +21,7 @@ class Backlog:
         self._machine = machine
         self._arrived: list[SendEvent] = []  # while it is paused
         self._processing: list[SendEvent] = []  # while it is slow
-        self._processed: list[SendEvent] = []  # while it is slow and paused
+        self._processed: list[SendEvent] = []  # while it is slow and paused, or failed
         self.resumed: deque[SendEvent] = deque()  # they are handled next, after a pause
 
     @property
@@ -35,7 +35,7 @@ class Backlog:
         if not machine.is_up:
             self._drop(envelope, "down")
         elif machine.is_failed and not (machine.is_paused or machine.connections or self.slow_us):
-            self._drop(envelope, "stopped")
+            self._turn_away(envelope)
         elif self._holds_messages:
             self._arrived.append(envelope)
         elif self.slow_us or (self._processing and machine.connections is not None):
@@ -91,11 +91,18 @@ class Backlog:
     def _deliver(self, envelope: SendEvent) -> None:
         machine = self._machine
         if machine.is_failed:
-            self._drop(envelope, "stopped")
+            self._turn_away(envelope)
         elif machine.pump is not None:
             machine.pump.put(envelope)
         else:
             machine.handle_late(envelope)
+
+    def _turn_away(self, envelope: SendEvent) -> None:
+        """Lose a message to a failed machine, or keep it until the machine heals."""
+        if self._machine.keeps_while_failed(envelope):
+            self._processed.append(envelope)
+        else:
+            self._drop(envelope, "stopped")
 
     def _drop(self, envelope: SendEvent, reason: DropReason) -> None:
         machine = self._machine

@@ -59,7 +59,7 @@ _LOOP = ("count", "interval")
 _DAMAGE = ("records_back", "duration")
 RULES: dict[FaultKind, Rule] = {
     "fail": Rule(
-        "fail", "node", "The node loses messages, and its timers wait. It keeps its state.",
+        "fail", "node", "The node loses others' messages, and its timers wait. It keeps its state.",
         (), _END,
         hits="servers", lasts=True, stops="failed"),
     "heal": Rule(

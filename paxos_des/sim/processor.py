@@ -64,7 +64,7 @@ class Processor(Backlog):
         env = self._env
         while self._queue and not (self._processing or self._is_waiting or self._holds_messages):
             if self._machine.is_failed:
-                self._drop(self._queue.popleft(), "stopped")
+                self._turn_away(self._queue.popleft())
             elif self._busy_until_us > env._now:
                 self._is_waiting = True
                 env.call_at(self._busy_until_us, self._end_sending, self._crashes)

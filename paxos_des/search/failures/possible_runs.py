@@ -2,11 +2,18 @@
 
 An override can make a timer fire at any time, or lose a message on a reliable link. A protocol with
 leases, or one that is made for reliable links, may then fail although it has no bug.
+
+Choices that a seed draws are allowed by construction. Whatever makes up overrides asks
+`why_impossible`: the directors of `fuzz` and Hypothesis, the shrinker, `explore` and `replay`.
+
+The built-in Paxos `allows_any_timing`. For it, a lost message is the same as one that outlasts the
+run, so its shrunk schedules may say either.
 """
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import lru_cache
+from itertools import product
 
 from msgspec.structs import replace
 
@@ -16,12 +23,14 @@ from paxos_des.cluster.faults.fault_budget import FaultBudget
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import NotSimulatedError
+from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.costs import cost_of
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure, allows_any_timing
-from paxos_des.sim.choices import Choice, ChoiceSource, category_of
-from paxos_des.sim.delays import ALL, Delay, quantile_function
+from paxos_des.sim.choices import NODE_CHOICE_KINDS, Choice, ChoiceSource, category_of
+from paxos_des.sim.delays import ALL, Delay, Quantiles, quantile_function
 from paxos_des.sim.events import (
     CrashEvent,
     FailEvent,
@@ -39,30 +48,105 @@ class WatchedChoices(ChoiceSource):
     now_us: Callable[[], int]  # whoever starts the run sets it
 
 
+def why_impossible(
+    scenario: Scenario,
+    overrides: Iterable[Choice],
+    *,
+    has_any_timing: bool = False,
+    bound: NemesisConfig | None = None,
+) -> str | None:
+    """Return what a schedule does that its scenario does not allow, or None if there is nothing.
+
+    With `has_any_timing`, as in `explore`, writes and messages between nodes may take any time.
+    With a `bound`, the faults must leave as many nodes up as that nemesis does. Only a run knows
+    the range of a timer, so `is_possible` checks those.
+    """
+    overrides = tuple(overrides)
+    for override in overrides:
+        key, problem = override.key, None
+        if key.kind not in NODE_CHOICE_KINDS:
+            problem = _why_not_on_link(scenario, override, has_any_timing=has_any_timing)
+        elif not has_any_timing:
+            problem = _why_not_at_node(scenario, override)
+        if problem is not None:
+            place = " → ".join(key.place)
+            return f"{key.kind} = {override.answer} for {key.what} at {place}: {problem}"
+    if bound is not None and not keeps_bound(scenario, bound, overrides):
+        return "its faults stop more nodes than the nemesis may"
+    return None
+
+
+def _why_not_on_link(scenario: Scenario, override: Choice, *, has_any_timing: bool) -> str | None:
+    (source, target), kind, answer = override.key.place, override.key.kind, override.answer
+    link = scenario.link_model(source, target)
+    if kind == "drop" and answer and not (link.drop or _has_lose_fault(scenario, source, target)):
+        return "the link loses no messages"
+    if kind == "duplicate" and answer and (not link.duplicate or scenario.transport == "ordered"):
+        return "the link duplicates no messages"
+    if kind not in ("delay", "duplicate-delay") or (has_any_timing and source != target):
+        return None
+    delays_us, delay_us = range_of(link.delay), int(answer)
+    if scenario.transport == "ordered" and link.drop and delay_us > delays_us[-1]:
+        # The delay includes `transport_retry` for each lost retransmission.
+        retries = -((delays_us[-1] - delay_us) // max(1, scenario.transport_retry_us))
+        delay_us -= retries * scenario.transport_retry_us
+    return _why_not_in(delays_us, delay_us)
+
+
+def _has_lose_fault(scenario: Scenario, source: NodeId, target: NodeId) -> bool:
+    """Return whether a fault `lose` may affect a link."""
+    if source == target or "lose" not in scenario.fault_kinds:
+        return False
+    if scenario.nemesis is not None and "lose" in scenario.nemesis.may_inject:
+        return True
+    faults, roles = [fault for fault in scenario.faults if fault.kind == "lose"], scenario.roles
+    return any((source, target) in roles.links(*pair) for pair in product(faults, roles.leaders))
+
+
+def _why_not_at_node(scenario: Scenario, override: Choice) -> str | None:
+    key = override.key
+    match key.kind:
+        case "fsync":
+            return _why_not_in(range_of(scenario.fsync), int(override.answer))
+        case "cost":
+            costs = scenario.send_cost if '"send"' in key.what else scenario.receive_cost
+            return _why_not_in(range_of(cost_of(costs, key.place[0])), int(override.answer))
+        case "system" if category_of(key.what) in ('"stall"', '"job-start"', '"job-end"'):
+            longest_us = program_hooks().longest_stall_us(scenario)
+            return _why_not_in(range(longest_us + 1), int(override.answer))
+    return None
+
+
+def _why_not_in(times_us: range, time_us: int) -> str | None:
+    return None if time_us in times_us else f"expected {times_us[0]} to {times_us[-1]} µs"
+
+
 def could_be_drawn(scenario: Scenario, overrides: Iterable[Choice]) -> bool:
     """Return whether the links and disks of a scenario can do what some overrides say."""
-    return all(_could_be_drawn(scenario, override) for override in overrides)
+    return why_impossible(scenario, overrides) is None
 
 
-def _could_be_drawn(scenario: Scenario, override: Choice) -> bool:
-    match override.key.kind:
-        case "drop":
-            return (
-                "lose" in scenario.fault_kinds or scenario.link_model(*override.key.place).drop > 0
-            )
-        case "delay" | "duplicate-delay":
-            return override.answer in range_of(scenario.link_model(*override.key.place).delay)
-        case "fsync":
-            return override.answer in range_of(scenario.fsync)
-        case "system" if category_of(override.key.what) in ('"stall"', '"job-start"', '"job-end"'):
-            return int(override.answer) <= program_hooks().longest_stall_us(scenario)
-    return True
+def possible_part(
+    scenario: Scenario, overrides: tuple[Choice, ...], bound: NemesisConfig | None
+) -> tuple[Choice, ...]:
+    """Return a schedule without the overrides that would make it impossible."""
+    if why_impossible(scenario, overrides, bound=bound) is None:
+        return overrides
+    kept: list[Choice] = []
+    for override in overrides:
+        together = (*kept, override) if fault_of(override) else (override,)
+        if why_impossible(scenario, together, bound=bound) is None:
+            kept.append(override)
+    return tuple(kept)
 
 
 @lru_cache(maxsize=256)
 def range_of(delay: Delay) -> range:
+    """Return the times from the shortest to the longest of a distribution."""
     sample = quantile_function(delay).sample
-    return range(sample(0), sample(ALL - 1) + 2)  # with the end, which no sample quite reaches
+    # No sample quite reaches the last quantile.
+    longest_us = delay.points[-1][1] if isinstance(delay, Quantiles) else sample(ALL - 1)
+    return range(sample(0), longest_us + 1)
 
 
 def keeps_bound(scenario: Scenario, nemesis: NemesisConfig, schedule: Iterable[Choice]) -> bool:

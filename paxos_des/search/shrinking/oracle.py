@@ -43,8 +43,8 @@ from paxos_des.search.failures.fairness import (
 from paxos_des.search.failures.possible_runs import (
     BoundWatch,
     WatchedChoices,
-    could_be_drawn,
     keeps_bound,
+    why_impossible,
 )
 from paxos_des.search.failures.size_limits import ENTRIES_MAX
 from paxos_des.search.shrinking.causal_core import RUNS_MAX, Core, core_search
@@ -180,7 +180,7 @@ class Oracle:
             raise FailureError(message)
         self._cause, self._first = violation.cause, violation
         self._events_max = LONGER_FACTOR * events + LONGER_EVENTS
-        # Whether only runs count that could occur in the scenario: see `possible_runs`.
+        # Whether times have to stay in their ranges: see `possible_runs`.
         self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
         used = _used(failure.schedule, choices)
         self._bound = _bound_of(failure, used)
@@ -405,8 +405,10 @@ class Oracle:
             return False
         if self._bound is not None and not keeps_bound(scenario, self._bound, schedule):
             return False
-        new = [one for one in schedule if one not in self._checked] if self.is_strict else []
-        if not could_be_drawn(scenario, new):
+        if allows_any_timing(self.failure.scenario):
+            return True
+        new = [one for one in schedule if one not in self._checked]
+        if why_impossible(scenario, new, has_any_timing=not self.is_strict):
             return False
         self._checked.update(new)
         return True

@@ -27,11 +27,11 @@ from paxos_des.node.runtime.messages import Request
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
-from paxos_des.search.failures.possible_runs import WatchedChoices, range_of
+from paxos_des.search.failures.possible_runs import WatchedChoices
 from paxos_des.search.shrinking.scenario_passes import Schedule
 from paxos_des.sim.choices import Answer, Choice, ChoiceKey, canonical_json
 from paxos_des.sim.clock import NOMINAL_RATE_PPM, Clock
-from paxos_des.sim.delays import ALL, median_us
+from paxos_des.sim.delays import ALL, median_us, quantile_function
 from paxos_des.sim.environment import Call, DeterministicEnvironment
 from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.sim.events import DuplicateEvent
@@ -154,9 +154,9 @@ def _limits_of(scenario: Scenario) -> Callable[[NodeId, NodeId], _Limits]:
     def limits(node: NodeId, peer: NodeId) -> _Limits:
         link = scenario.link_model(peer, node) if peer else None
         delay = scenario.fsync if link is None else link.delay
-        times = range_of(delay)
+        sample = quantile_function(delay).sample
         is_lossy = link is not None and link.drop > 0
-        return _Limits(times[0], median_us(delay), max(times[0], times[-1] - 1), is_lossy)
+        return _Limits(sample(0), median_us(delay), sample(ALL - 1), is_lossy)
 
     return limits
 

@@ -258,8 +258,15 @@ class ShiftingQuorums(StaleCopies):
                 self._env.call_at(self._env.now + 1, self._deliver_late, key)
 
     def _deliver_late(self, key: tuple[int, NodeId]) -> None:
-        if (envelope := self._in_flight.pop(key, None)) is not None:
-            self._fates[key]["delay"] = self._env.now - envelope.time_us
-            if key[1] not in self._opened:  # it may take the old proposal for the latest
-                self._informed_us[key[1]] = envelope.time_us
-            self._cluster.machines[key[1]].receive_late(envelope)
+        """Deliver a message that is in flight, as soon as its link's shortest delay allows."""
+        if (envelope := self._in_flight.get(key)) is None:
+            return
+        earliest_us = envelope.time_us + self._delays_us((envelope.node, key[1]))[0]
+        if self._env.now < earliest_us:
+            self._env.call_at(earliest_us, self._deliver_late, key)
+            return
+        del self._in_flight[key]
+        self._fates[key]["delay"] = self._env.now - envelope.time_us
+        if key[1] not in self._opened:  # it may take the old proposal for the latest
+            self._informed_us[key[1]] = envelope.time_us
+        self._cluster.machines[key[1]].receive_late(envelope)

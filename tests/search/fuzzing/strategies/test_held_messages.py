@@ -123,7 +123,7 @@ def test_the_built_in_paxos_gets_no_held_messages():
 
 
 @pytest.mark.quality
-@pytest.mark.parametrize("bug", [OLD_VIEW, OLD_VOTE], ids=lambda bug: bug.name)
+@pytest.mark.parametrize("bug", [OLD_VIEW, FIGURE_8], ids=lambda bug: bug.name)
 def test_the_default_search_finds_the_bug_and_its_twin_passes_the_shrunk_failure(bug):
     [found] = fuzz(seeds=1_000, max_failures=1, **bug.buggy_keys()).bugs
 
