@@ -131,7 +131,7 @@ def test_a_difference_at_the_start_of_a_chain_is_found_and_explained(block):
 
 
 def test_an_explanation_visits_a_shared_part_once_for_each_depth(monkeypatch):
-    run, visited = run_of(Pair, 12, liar="node-1"), []
+    run, visited = run_of(lambda *parents: ("block", *parents), 12, liar="node-1"), []
 
     def visit(item):
         visited.append(item)  # kept, so that its `id` is not reused
@@ -141,4 +141,5 @@ def test_an_explanation_visits_a_shared_part_once_for_each_depth(monkeypatch):
 
     run.explain()
 
-    assert 0 < max(Counter(map(id, visited)).values()) <= DEPTH_MAX
+    most_visits = max(Counter(id(item) for item in visited if type(item) is tuple).values())
+    assert most_visits <= DEPTH_MAX
