@@ -26,12 +26,15 @@ WORKERS := 2
 pytest = PYTHONHASHSEED=1 $1/bin/python -m pytest -q --jobs $(WORKERS) $(SHUFFLE:%=--shuffle %)
 # The files that use a marker. Naming them saves pytest from importing all the others.
 marked = $(sort $(shell grep -rlw --include 'test_*.py' 'mark\.$1' tests))
+VERSIONED = $(call marked,smoke) $(call marked,interpreter) $(call marked,libraries)
 IN_CI := not quality and not nightly
 PLAIN := $(IN_CI) and not browser and not compare
 # At full size, the whole file of a `spawn` test runs.
 WITH_SPAWN := $(if $(filter 1,$(FULL_SIZE)),,spawn and )$(IN_CI)
-# The code that these test reads bytecode or frames, or replaces parts of the standard library.
-INTERPRETER := tests/pythons tests/hosting tests/search/exploring tests/sim/node_env
+# The code that these test reads bytecode or frames.
+BYTECODE := tests/pythons tests/search/exploring tests/sim/node_env
+# Hosting replaces parts of the standard library.
+INTERPRETER := $(BYTECODE) tests/hosting
 
 # A .venv of another Python is made anew, if PYTHON is given.
 ifneq ($(origin PYTHON),file)
@@ -40,7 +43,7 @@ endif
 
 .DEFAULT_GOAL := help
 .PHONY: other-python snapshots newest extras pythons windows deep quality real-time
-.PHONY: lint-ruff lint-format lint-types lint-layers lint-cycles install-oldest oldest-marked oldest-directories
+.PHONY: lint-ruff lint-format lint-types lint-layers lint-cycles install-oldest oldest-marked oldest-directories oldest-hosting
 .PHONY: help demo test suite lint slow oldest browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers clean
 
 help:  ## list these targets
@@ -90,18 +93,24 @@ quality: .venv/slow.stamp  ## test how well bugs are found and shrunk, and the s
 	@echo "quality: pytest, on two cores"
 	@$(call pytest,.venv) -m quality tests --ignore tests/browser
 
-oldest: oldest-marked oldest-directories spawn compare  ## test the oldest Python and packages, and compare with earlier releases
+oldest: compare oldest-marked oldest-directories oldest-hosting spawn  ## test the oldest Python and packages, and compare with earlier releases
 
 install-oldest: .cache/lowest/made.stamp
 
 oldest-marked: .cache/lowest/made.stamp
-	@echo "oldest: the fast tests, and those marked as depending on the interpreter"
-	@$(call pytest,.cache/lowest) -m '(smoke or interpreter) and $(PLAIN) and not extras' \
-	  $(call marked,smoke) $(call marked,interpreter) $(INTERPRETER:%=--ignore %)
+	@echo "oldest: the fast tests, and those marked as depending on the interpreter or on libraries"
+	@$(call pytest,.cache/lowest) \
+	  -m '(smoke or interpreter or (libraries and not later_case)) and $(PLAIN) and not extras' \
+	  $(VERSIONED) $(INTERPRETER:%=--ignore %)
 
 oldest-directories: .cache/lowest/made.stamp
-	@echo "oldest: $(INTERPRETER)"
-	@$(call pytest,.cache/lowest) -m '$(PLAIN) and not extras' $(INTERPRETER)
+	@echo "oldest: $(BYTECODE)"
+	@$(call pytest,.cache/lowest) -m '$(PLAIN) and not extras' $(BYTECODE)
+
+oldest-hosting: .cache/lowest/made.stamp
+	@echo "oldest: tests/hosting"
+	@$(call pytest,.cache/lowest) \
+	  -m '(smoke or interpreter or not later_case) and $(PLAIN) and not extras' tests/hosting
 
 spawn: .cache/lowest/made.stamp
 	@echo "oldest: worker processes, with the start method of macOS and Windows"
@@ -129,7 +138,7 @@ pythons: .cache/lowest/made.stamp $(BETWEEN:%=.cache/venv-%/made.stamp)  ## test
 	@for version in $(BETWEEN); do \
 	  echo "pythons: pytest, on Python $$version"; \
 	  $(call pytest,.cache/venv-$$version) -m '$(PLAIN) and not extras' \
-	    $(call marked,smoke) $(call marked,interpreter) $(INTERPRETER) || exit; \
+	    $(VERSIONED) $(INTERPRETER) || exit; \
 	done
 
 windows: .venv/dev.stamp  ## test with Python for Windows, under Wine, which has to be installed

@@ -89,6 +89,7 @@ def test_the_cases_of_a_sampled_test_are_split_between_ci_and_quality(kinds):
 
 def test_the_oldest_python_runs_the_tests_that_are_marked_for_it(kinds):
     expected = marked(kinds, "smoke", "interpreter", "spawn", "compare")
+    expected |= marked(kinds, "libraries") - marked(kinds, "later_case")
 
     assert selected(kinds, "oldest") >= expected - marked(kinds, "quality", "nightly", "extras")
 

@@ -14,6 +14,8 @@ from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
 
+pytestmark = pytest.mark.interpreter
+
 
 class Racing(Program):
     packages = ("races",)

@@ -10,7 +10,7 @@ from paxos_des.errors import InputError
 from paxos_des.sweep import sweep
 from paxos_des.sweep.plot import COLOURS, new_figure, plot_metric, plot_service, save
 
-pytestmark = pytest.mark.interpreter
+pytestmark = pytest.mark.libraries
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from paxos_des.sweep import sweep
 from paxos_des.sweep.plot import new_figure, plot_metric, save
 from paxos_des.sweep.provenance import provenance_of
 
-pytestmark = pytest.mark.interpreter
+pytestmark = pytest.mark.libraries
 SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 
 

@@ -6,7 +6,7 @@ from hypothesis import Phase, given, settings
 from paxos_des import Node, Scenario
 from paxos_des.testing import SafetyViolation, UntestedWarning, runs
 
-pytestmark = pytest.mark.interpreter
+pytestmark = pytest.mark.libraries
 
 
 def never(nodes):

@@ -13,7 +13,7 @@ from paxos_des.errors import InputError
 from paxos_des.testing import ClusterMachine, LiveCluster
 from paxos_des.testing.stateful import SMALL
 
-pytestmark = pytest.mark.interpreter
+pytestmark = pytest.mark.libraries
 
 
 def test_what_is_requested_is_chosen_and_learned_by_all() -> None:

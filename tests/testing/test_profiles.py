@@ -8,7 +8,7 @@ import pytest
 
 from paxos_des.testing.profiles import PROFILES
 
-pytestmark = pytest.mark.interpreter
+pytestmark = pytest.mark.libraries
 
 
 def test_hypothesis_knows_the_profiles_without_an_import_of_the_package() -> None:
