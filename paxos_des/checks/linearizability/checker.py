@@ -22,6 +22,7 @@ from paxos_des.checks.linearizability.counterexample import (
     find_counterexample,
     find_expected,
 )
+from paxos_des.checks.linearizability.log_order import LogOrder
 from paxos_des.checks.linearizability.models import Action, Model, ObjectModel, parse_operation
 from paxos_des.checks.linearizability.search import ClientOperation, Search
 from paxos_des.checks.linearizability.witness import LinearizationWitness
@@ -30,13 +31,13 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.events import ApplyEvent
 from paxos_des.node.runtime.messages import Reply
 from paxos_des.node.values import same_value
-from paxos_des.sim.events import CompleteEvent, InvokeEvent, SendEvent
+from paxos_des.sim.events import CompleteEvent, InvokeEvent, LearnEvent, SendEvent
 
 STEPS_MAX = 300_000
 """Maximum number of search steps for a history. A step takes 20 to 100 µs."""
 
 _STEPS_PER_ANSWER = 32
-"""Steps for each operation, in the search that follows the order in which answers were sent."""
+"""Steps for each operation, in a search that follows the log or the order of the answers."""
 
 HISTORY_MAX = 50_000
 """Maximum number of operations that are kept for a search."""
@@ -158,6 +159,7 @@ class Linearizability(Check):
         self._witness = LinearizationWitness(model)
         self._history: list[_Operation] | None = []
         self._open: dict[tuple[NodeId, int], _Operation] = {}
+        self._log = LogOrder(self._open)
         self._history_max = history_max
         self._has_response = False
         self._result: LinearizabilityResult | None = None
@@ -166,6 +168,7 @@ class Linearizability(Check):
         return {
             InvokeEvent: self._on_invoke,
             ApplyEvent: self._witness.on_apply,
+            LearnEvent: self._log.on_learn,
             Reply: self._on_reply,
             CompleteEvent: self._on_complete,
         }
@@ -182,7 +185,11 @@ class Linearizability(Check):
         history = [
             one for one in self._history if one.complete is None or one.complete.outcome != "fail"
         ]
-        if _fits_order_of_answers(history, self._model):
+        # The network mixes the answers to concurrent requests, so the clients' view alone may leave
+        # too many orders to try. An order that fits narrower intervals also explains that view.
+        answered = [_until_answered(one) for one in history]
+        narrower = filter(None, (self._log.narrow(answered), answered))
+        if any(_is_easily_ordered(one, self._model) for one in narrower):
             self._result = LinearizabilityResult("ok")
             return
         operations = [_client_operation(one) for one in history]
@@ -253,12 +260,8 @@ class Linearizability(Check):
             self._witness.holds = False
 
 
-def _fits_order_of_answers(history: Sequence[_Operation], model: Model) -> bool:
-    """Whether a short search finds an order in which each operation takes effect before its answer
-    is sent. Such an order also explains what the clients saw later. The network mixes the answers
-    to concurrent requests, so the clients' view alone may leave too many orders to try.
-    """
-    operations = [_until_answered(one) for one in history]
+def _is_easily_ordered(operations: Sequence[ClientOperation], model: Model) -> bool:
+    """Return whether a short search finds an order that explains all results."""
     parsed = (parse_operation(model, it.operation) for it in operations)
     with suppress(ScenarioError):  # the exact search may never ask the model the same
         for _, indices, actions in _by_key(parsed):
