@@ -207,7 +207,7 @@ def test_a_third_protocol_brings_its_settings_and_checks():
 
 
 def test_the_settings_of_paxos_are_attributes_of_a_scenario():
-    assert (DUEL.acceptors, Scenario.acceptors, TELLERS.acceptors) == (3, 5, 5)
+    assert (DUEL.acceptors, Scenario.acceptors, TELLERS.acceptors) == (3, 5, 3)
     assert dataclasses.replace(DUEL, acceptors=5) == DUEL.replace(acceptors=5) != DUEL
     assert pickle.loads(pickle.dumps(DUEL)) == DUEL  # noqa: S301 - our own
     assert not hasattr(DUEL, "aceptors")

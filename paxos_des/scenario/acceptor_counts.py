@@ -14,7 +14,6 @@ from paxos_des.scenario.keys import parse_keys
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.link_words import join_names
-from paxos_des.support.text import warn_about_input
 
 if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
@@ -76,6 +75,22 @@ def counted_group(groups: Collection[str], key: str) -> str | None:
     return candidates[0] if len(candidates) == 1 else None
 
 
+def actual_count(scenario: "Scenario", key: str) -> int:
+    """Return the value that one of the `ROLE_KEYS` has in effect for a custom protocol."""
+    groups = scenario.groups
+    # In a protocol with one group, any node may lead.
+    group = next(iter(groups)) if len(groups) == 1 else counted_group(groups, key)
+    if group is None:
+        message = (
+            f"Scenario.{key}: cannot tell which of the groups {', '.join(groups)} are the "
+            f"{_role_of(key)}s; use Scenario.groups and Scenario.failed_names"
+        )
+        raise AttributeError(message)
+    if ROLE_KEYS[key] == "nodes":
+        return len(groups[group])
+    return dict(scenario.failed_groups).get(groups[group], 0)
+
+
 def require_roles(groups: Collection[str], counts: Counts) -> None:
     """Raise one error that replaces all the keys for which a protocol has no group."""
     unclear = {key: counts[key] for key in counts if counted_group(groups, key) is None}
@@ -90,14 +105,14 @@ def require_roles(groups: Collection[str], counts: Counts) -> None:
         roles = " and the ".join(dict.fromkeys(f"{_role_of(key)}s" for key in unclear))
         problem = (
             f"cannot tell which of the groups {', '.join(groups)} are the {roles}; "
-            f"replace {keys} with {_replacements(groups, unclear)}"
+            f"replace {keys} with {replacements(groups, unclear)}"
         )
     error = UnclearRoleError(problem)
     error.groups, error.counts = groups, unclear
     raise error from None
 
 
-def _replacements(groups: Collection[str], counts: Counts) -> str:
+def replacements(groups: Collection[str], counts: Counts) -> str:
     """Return the same counts as keys of a custom protocol, once for each way to assign groups."""
     roles = list(dict.fromkeys(_role_of(key) for key in counts if not counted_group(groups, key)))
     taken = [counted_group(groups, key) for key in ROLE_KEYS]
@@ -113,31 +128,6 @@ def _replacements(groups: Collection[str], counts: Counts) -> str:
     if len(alternatives) > _ALTERNATIVES_MAX:
         alternatives[_ALTERNATIVES_MAX:] = ["the same keys for other groups"]
     return ", or with ".join(alternatives)
-
-
-def warn_of_ignored_counts(
-    where: str, scenario: "Scenario", in_file: Mapping[str, object], later: Collection[str]
-) -> None:
-    """Warn that a file's counts do not apply to a protocol that the file does not name.
-
-    Released programs rely on a custom protocol ignoring the counts in a file for Paxos. `later` are
-    the keys that the user has set on top of the file.
-    """
-    groups, counts = scenario.definition.kinds, {}
-    tables = {key.partition(".")[0] for key in (*in_file, *later)}
-    for key, count in written_counts(in_file, AS_SETTING).items():
-        own, group = ROLE_KEYS[key], counted_group(groups, key)
-        is_replaced = key in later or own in tables
-        if count.value and not is_replaced and (group or len(groups) > 1):
-            actual = dict(getattr(getattr(scenario, own), "groups", ()))
-            if actual.get(group) != count.value:
-                counts[key] = count
-    if counts:
-        warn_about_input(
-            f"{where}: {join_names(counts)} {'has' if len(counts) == 1 else 'have'} no effect, "
-            "because the file does not name this protocol; name it there, or run the command "
-            f"with {_replacements(groups, counts)}"
-        )
 
 
 def with_own_counts(

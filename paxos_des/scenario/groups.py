@@ -59,10 +59,13 @@ def fit_groups(
     if not groups:
         return
     if counts.keys() != set(groups):
-        if counts and "nodes" in given:
+        if "nodes" not in given:
+            counts = {}
+        elif not counts.keys() <= set(groups):
             allowed = f"a number for each of {', '.join(groups)}"
             reject(f"{where}nodes", values["nodes"].to_dict(), allowed)
-        counts = dict.fromkeys(groups, DEFAULT_NODES)
+        inherited = dict(before["nodes"].groups) if before and counts else {}
+        counts = dict.fromkeys(groups, DEFAULT_NODES) | inherited | counts
     values["nodes"] = NodeCounts(tuple((group, counts[group]) for group in groups))
     names = (f"{group}-{index}" for group in groups for index in range(counts[group]))
     if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):

@@ -240,7 +240,17 @@ def run_attracts_clients(keys):
     return Scenario(protocol=OnlySleeps, **keys).clients > 0
 
 
+class Adds(Responds):
+    operations = (("add", 1),)
+
+
+def a_preset_replaces_the_operations_of_a_class(keys):
+    with pytest.warns(UserWarning, match="scenario crashes"):
+        return bool(Scenario.named("crashes").replace(protocol=Adds, **keys).operations.weights)
+
+
 SYMPTOMS = [
+    ("rules", a_preset_replaces_the_operations_of_a_class),
     ("rules", run_attracts_clients),
     ("rules", a_sticky_client_waits_at_a_dead_node),
     ("rules", timeouts_are_tied),

@@ -1,0 +1,163 @@
+"""What a scenario means when it gets another protocol than the one it was written for.
+
+Each key that the scenario lists either applies, or is named in one warning:
+
+- Settings that the new protocol lacks are dropped, as are names of nodes that it does not have.
+- The counts of Paxos, such as `acceptors`, are dropped too, because released digests depend on the
+  default sizes. They apply only if the scenario would be refused without them, as `wan` would.
+- A class's own `operations` replace the workload of a preset, but not one that the user has set.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any
+
+from paxos_des.scenario.acceptor_counts import (
+    AS_SETTING,
+    ROLE_KEYS,
+    counted_group,
+    replacements,
+    with_own_counts,
+    written_counts,
+)
+from paxos_des.scenario.groups import DEFAULT_NODES
+from paxos_des.scenario.keys import FIELDS, parse_keys
+from paxos_des.scenario.protocol.definition import ProtocolSettings
+from paxos_des.scenario.protocols import definition_of
+from paxos_des.sim.link_words import join_names
+from paxos_des.support.text import warn_about_input
+
+if TYPE_CHECKING:
+    from paxos_des.scenario.scenario import Scenario
+
+Values = Mapping[str, Any]
+_WORKLOAD = ("state_machine", "operations", "key_count")
+_NAMING_NODES = ("nodes", "first_contact")
+_RULES_OF_OWN_OPERATIONS = 4
+_LATER: ContextVar[Values] = ContextVar("later_keys", default=MappingProxyType({}))
+_HELD: ContextVar[list[str] | None] = ContextVar("held_warnings", default=None)
+
+
+@contextmanager
+def setting_later(keys: Values) -> Iterator[None]:
+    """Announce keys that will be set after the protocol, such as those that a sweep varies.
+
+    Warnings of dropped keys wait for the end of the block, so that none precedes a refusal.
+    """
+    held: list[str] = []
+    later_token, held_token = _LATER.set({**keys, **_LATER.get()}), _HELD.set(held)
+    try:
+        yield
+    finally:
+        _LATER.reset(later_token)
+        _HELD.reset(held_token)
+    for warning in held:
+        _warn(warning)
+
+
+def _warn(warning: str) -> None:
+    if (held := _HELD.get()) is None:
+        warn_about_input(warning)
+    else:
+        held.append(warning)
+
+
+def fit_operations(values: dict[str, Any], before: Values, preset: "Scenario") -> None:
+    """Remove or restore a preset's workload, so that the order of the keys does not matter."""
+    if not preset.operations.weights:
+        return
+    replaced, replaced_before = _replaced_workload(values), _replaced_workload(before)
+    for key in {*replaced} ^ {*replaced_before}:
+        if key not in values["given_keys"]:
+            values[key] = FIELDS[key].default if key in replaced else getattr(preset, key)
+
+
+def _replaced_workload(values: Values) -> tuple[str, ...]:
+    """Return the keys of a preset that give way to the operations of the protocol's classes."""
+    if values["rules"] < _RULES_OF_OWN_OPERATIONS or "operations" in values["given_keys"]:
+        return ()
+    protocol = definition_of(values["protocol"])
+    if not protocol.declared.operations:
+        return ()
+    # Paxos runs its state machine. For other protocols, it would be the model of other operations.
+    return _WORKLOAD if protocol.kinds else ("operations", "key_count")
+
+
+def workload_to_repeat(start: "Scenario", changed: Collection[str]) -> set[str]:
+    """Return the keys that printed code must set, because the `changed` ones would restore them."""
+    if "rules" not in changed and "operations" not in changed:
+        return set()
+    return start._dropped.keys() & _WORKLOAD
+
+
+def dropped_keys(values: Values, before: Values, listed: Collection[str]) -> dict[str, object]:
+    """Return those of the `listed` keys that a change of protocol has undone, with their values."""
+    dropped = {}
+    for name, value in vars(before["settings"]).items():
+        key = name.removesuffix("_us")
+        has_own_count = ROLE_KEYS.get(key) in before["given_keys"]
+        if key in listed and not (hasattr(values["settings"], name) or has_own_count):
+            dropped[key] = value
+    for key in (*_replaced_workload(values), "first_contact"):
+        if key in listed and values[key] != before[key]:
+            dropped[key] = before[key]
+    lost_sizes = {*before["nodes"].groups} - {*values["nodes"].groups}
+    if "nodes" in listed and any(size != DEFAULT_NODES for _, size in lost_sizes):
+        dropped["nodes"] = before["nodes"]
+    return dropped
+
+
+def without_overridden(dropped: Values, keys: Collection[str]) -> dict[str, object]:
+    """Return the dropped keys for which none of these `keys` gives a new value."""
+    tables = {str(key).partition(".")[0] for key in keys}
+    return {key: dropped[key] for key in dropped if tables.isdisjoint((key, ROLE_KEYS.get(key)))}
+
+
+def listed_counts(draft: "Scenario") -> dict[str, Any]:
+    """Return the values of `nodes` and `failed_nodes` that would apply the dropped counts."""
+    groups = draft.definition.kinds
+    counts = _unmet_counts(draft, draft._dropped)
+    counts = {key: count for key, count in counts.items() if counted_group(groups, key)}
+    return parse_keys(with_own_counts(counts, groups, {}, {}), "", ProtocolSettings)
+
+
+def _unmet_counts(scenario: "Scenario", dropped: Values) -> dict[str, object]:
+    """Return the dropped counts that differ from those of the scenario's groups."""
+    groups, unmet = scenario.definition.kinds, {}
+    for key, own in ROLE_KEYS.items():
+        actual = dict(getattr(getattr(scenario, own), "groups", ()))
+        if dropped.get(key) and dropped[key] != actual.get(counted_group(groups, key)):
+            unmet[key] = dropped[key]
+    return unmet
+
+
+def warn_of_dropped_keys(scenario: "Scenario", dropped: Values) -> None:
+    """Name the keys that a change of protocol has dropped, unless later keys make up for them."""
+    dropped = without_overridden(dropped, _LATER.get())
+    groups, counts = scenario.definition.kinds, {}
+    lacking = [key for key in dropped if key not in (*ROLE_KEYS, *_WORKLOAD, *_NAMING_NODES)]
+    for key, count in written_counts(_unmet_counts(scenario, dropped), AS_SETTING).items():
+        if len(groups) > 1 or counted_group(groups, key):
+            counts[key] = count
+        else:
+            lacking.insert(0, key)
+    clauses = []
+    if counts:
+        clauses.append(
+            f"{_have_no_effect(counts)}, because the scenario does not name this protocol "
+            f"(use {replacements(groups, counts)})"
+        )
+    if naming := [key for key in _NAMING_NODES if key in dropped]:
+        clauses.append(f"{_have_no_effect(naming)}, because it was written for other nodes")
+    if replaced := [key for key in _replaced_workload(vars(scenario)) if key in dropped]:
+        clauses.append(f"the protocol's own operations replace its {join_names(replaced)}")
+    if lacking:
+        clauses.append(f"only the built-in Paxos uses {join_names(lacking)}")
+    if clauses:
+        _warn(f"scenario {scenario.name}: {'; '.join(clauses)}")
+
+
+def _have_no_effect(keys: Collection[str]) -> str:
+    return f"{join_names(keys)} {'has' if len(keys) == 1 else 'have'} no effect"

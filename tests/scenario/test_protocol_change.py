@@ -1,0 +1,186 @@
+"""When a scenario gets another protocol, each of its keys applies or is named in one warning."""
+
+import re
+import tomllib
+import warnings
+from itertools import permutations
+from pathlib import Path
+
+import pytest
+from shell import in_process
+
+from paxos_des import InputError, Node, Scenario, simulate
+from paxos_des.paxos import Leader
+from paxos_des.scenario.scenario import SHIPPED, as_scenario
+from paxos_des.search.failures.shell_commands import scenario_words
+from paxos_des.sweep import read_plan
+
+pytestmark = pytest.mark.filterwarnings("ignore:scenario ")
+WORKLOAD = ("state_machine", "operations", "key_count")
+
+
+class Tally(Node):
+    """Has no model, so a state machine of a preset would be taken for one."""
+
+    operations = (("add", 1),)
+
+    def on_request(self, request):
+        assert request.operation == ("add", 1)
+        self.reply(request, "added")
+
+
+class Voter(Node):
+    def on_message(self, sender, message): ...
+
+
+GROUPS = {"acceptor": Voter, "leader": Tally}
+
+
+def warned(make, *arguments, **keywords):
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        scenario = make(*arguments, **keywords)
+    assert len(caught) <= 1
+    return scenario, "".join(str(one.message) for one in caught)
+
+
+def sizes(scenario):
+    return scenario.acceptors, scenario.failed_acceptors, scenario.leaders
+
+
+@pytest.mark.parametrize("name", Scenario.names())
+def test_each_key_of_a_preset_applies_or_is_named(name):
+    preset = Scenario.named(name)
+    scenario, warning = warned(as_scenario, name, protocol=GROUPS)
+    old, new = preset.to_full_dict(), scenario.to_full_dict()
+    new |= dict(zip(("acceptors", "failed_acceptors", "leaders"), sizes(scenario), strict=True))
+    listed = tomllib.loads((SHIPPED / f"{name}.toml").read_text()).keys() - {"from"}
+    named = set(re.findall(r"\w+", warning.partition(":")[2].replace("own operations", "")))
+
+    assert named & listed == {key for key in listed if new.get(key) != old[key]}
+    assert warned(preset.replace, protocol=GROUPS) == (scenario, warning)
+
+
+@pytest.mark.parametrize("name", ["2009", "duel", "crashes", "takeovers"])
+def test_a_preset_that_fits_keeps_the_default_sizes_and_says_how_to_get_its_own(name):
+    scenario, warning = warned(as_scenario, name, protocol=GROUPS)
+    settings = re.findall(r"--set ([\w=]+)", warning)
+    advised, warning = warned(as_scenario, name, protocol=GROUPS, settings=settings)
+
+    assert sizes(scenario) == (3, 0, 3)
+    assert sizes(advised) == sizes(Scenario.named(name))
+    assert "--set" not in warning
+
+
+@pytest.mark.parametrize("name", ["wan", "lossy", "skewed-clocks"])
+def test_a_scenario_that_needs_its_counts_gets_them(name, tmp_path):
+    copy = tmp_path / "copy.toml"
+    copy.write_text((SHIPPED / f"{name}.toml").read_text())
+
+    for given in (name, copy):
+        assert sizes(as_scenario(given, protocol=GROUPS)) == sizes(Scenario.named(name))
+
+
+def test_the_users_counts_win_over_those_that_a_preset_needs():
+    with pytest.warns(UserWarning, match="regions for acceptor-4 are omitted"):
+        assert sizes(as_scenario("wan", protocol=GROUPS, settings=["acceptors=4"])) == (4, 0, 2)
+
+
+def test_the_users_keys_of_paxos_are_named(tmp_path):
+    keys = {"heartbeat_interval": "50ms", "quorums": "flexible 4 2"}
+    file = tmp_path / "mine.toml"
+    file.write_text("".join(f'{key} = "{value}"\n' for key, value in keys.items()))
+
+    for given in (file, Scenario(**keys)):
+        warning = warned(as_scenario, given, protocol=Tally)[1]
+        assert all(key in warning for key in keys)
+
+
+def test_sizes_of_other_groups_are_named():
+    assert "nodes" in warned(Scenario(protocol=Tally, nodes=5).replace, protocol=GROUPS)[1]
+
+
+def test_a_sweep_gives_no_advice_about_counts_that_it_varies(tmp_path):
+    plan = tmp_path / "plan.toml"
+    (tmp_path / "mine.py").write_text(
+        "from paxos_des import Node\nclass One(Node):\n    def on_request(self, request): ..."
+    )
+    start = '[scenario]\nfrom = "crashes"\nprotocol = "mine.py"\n[vary]\n'
+
+    for varied, has_advice in (("drop = [0]", True), ("acceptors = [3]", False)):
+        plan.write_text(start + varied)
+        assert ("--set acceptors=5" in warned(read_plan, plan)[1]) == has_advice
+
+
+@pytest.mark.parametrize("name", ["crashes", "small-log", "takeovers"])
+def test_the_operations_of_a_class_replace_those_of_a_preset(name):
+    assert simulate(name, protocol=GROUPS, seed=0, requests=6, stop_when="answered").verdict == "ok"
+
+
+def workload(scenario):
+    return tuple(scenario.to_dict()[key] for key in WORKLOAD)
+
+
+@pytest.mark.parametrize(
+    ("keys", "operations"),
+    [({"rules": 3}, {"put": 2, "get": 2, "cas": 1}), ({"operations": {"get": 1}}, {"get": 1})],
+)
+def test_old_rules_and_the_users_operations_keep_the_workload_in_any_order(keys, operations):
+    for first, second in permutations([{"protocol": GROUPS}, keys]):
+        scenario = Scenario.named("crashes").replace(**first).replace(**second)
+
+        assert workload(scenario) == ("kv", operations, 3)
+        assert Scenario.from_dict(scenario.to_dict(), where="saved") == scenario
+
+
+def test_a_variant_of_paxos_keeps_the_state_machine_that_it_runs():
+    class Reader(Leader):
+        operations = (("get", "x"),)
+
+    assert workload(Scenario.named("everything").replace(protocol=Reader)) == ("kv", "puts", 1)
+
+
+@pytest.mark.parametrize(
+    ("name", "keys"),
+    [
+        ("wan", {}),
+        ("lossy", {"faults": [], "acceptors": 5}),
+        ("crashes", {}),
+        ("crashes", {"rules": 3, "operations": "puts", "key_count": 1}),
+        ("crashes", {"operations": {"get": 1}, "key_count": 1}),
+    ],
+)
+def test_printed_code_and_commands_make_the_same_scenario(name, keys):
+    scenario = Scenario.named(name).replace(protocol=GROUPS, **keys)
+    preset, _, protocol, *options = scenario_words(scenario)
+
+    assert eval(repr(scenario)) == scenario  # noqa: S307
+    assert as_scenario(preset, protocol=protocol, settings=options[1::2]) == scenario
+
+
+def test_a_command_warns_once(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("mine.py").write_text(
+        "from paxos_des import Node\nclass One(Node):\n"
+        "    def on_request(self, request): self.reply(request)"
+    )
+
+    assert in_process("run", "duel", "--protocol", "mine.py")[2].count("max_slots") == 1
+
+
+def test_nodes_may_list_only_some_groups():
+    scenario = Scenario(protocol=GROUPS, nodes={"leader": 2})
+
+    assert sizes(scenario) == (3, 0, 2)
+    assert sizes(scenario.with_settings(["nodes={acceptor=5}"])) == (5, 0, 2)
+    with pytest.raises(InputError, match="acceptor, leader"):
+        scenario.replace(nodes={"acceptor": 5, "learner": 1})
+
+
+def test_the_counts_of_paxos_describe_the_groups_of_any_protocol():
+    scenario = Scenario(protocol=GROUPS, acceptors=7, failed_nodes={"acceptor": 2, "leader": 1})
+    unclear = Scenario(protocol={"front": Tally, "back": Voter})
+
+    assert (*sizes(scenario), scenario.failed_leaders) == (7, 2, 3, 1)
+    assert sizes(Scenario(protocol=Tally, nodes=4, failed_nodes=1)) == (4, 1, 4)
+    with pytest.raises(AttributeError, match="front, back"):
+        sizes(unclear)
