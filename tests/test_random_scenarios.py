@@ -84,6 +84,8 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "override_rules",
         "clients_ask",
         "client_routing",
+        "early_retries",
+        "connections",
         "recovery_bound",
         "timed_out",  # it may choose a command after its timeout
     }  # Paxos does not use them

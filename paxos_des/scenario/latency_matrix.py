@@ -6,6 +6,7 @@ directions may differ. Round trips are a shipped matrix, a CSV or JSON file, or 
 
 import os
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
@@ -25,8 +26,11 @@ from paxos_des.scenario.measured.matrix_file import (
 )
 from paxos_des.scenario.parse import Text, located
 from paxos_des.support.files import short_path
+from paxos_des.support.text import warn_about_input
 
 SHIPPED = Path(__file__).parent / "matrices"
+NEAR_US, FAR_US = 5_000, 50_000
+"""A round trip within a region is plausible up to the first of these, and not from the second."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,6 +178,20 @@ def region_of_nodes(
             parse.reject_missing(f"{where}, {node}", "a city for every node, under latency_matrix")
     _require_times(matrix.all, set(found.values()), where)
     return {node: found[node] for node in nodes}
+
+
+def warn_of_slow_diagonal(matrix: RoundTrips, regions: Mapping[NodeId, str]) -> None:
+    """Warn if nodes share a region whose own round trip is more like one between regions."""
+    for city, nodes in Counter(regions.values()).items():
+        within_us = 2 * (matrix.delay_us(city, city) or 0)
+        name = matrix.all.find(city)
+        others_us = [2 * us for one, other, us in matrix.all.delays if name == one != other]
+        if nodes > 1 and within_us > NEAR_US and within_us >= min([FAR_US, *others_us]):
+            warn_about_input(
+                f"latency_matrix, {describe_way(city, city)}: a round trip of "
+                f"{parse.unparse_duration(within_us)} within a region is implausible; correct the "
+                "cell, or set intra_region_delay"
+            )
 
 
 def _require_times(matrix: RoundTrips, cities: set[str], where: str) -> None:

@@ -5,11 +5,12 @@ much, so that the measured time is as long as without failures. With `fault_jitt
 move by each run's offset.
 """
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
+from paxos_des.cluster.check_selection import names_of_checks
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario
@@ -27,6 +28,8 @@ def planned_points(
     vary: Vary, scenario: Scenario, given: Mapping[str, object]
 ) -> tuple[list[Point], list[str], Settings]:
     """Return what `points_of` does, with the horizons that the points need; and the settings."""
+    if (checks := given.get("checks")) is not None:
+        given = {**given, "checks": names_of_checks(cast("Collection[str]", checks))}
     settings: Settings = parse.convert(given, Settings, "sweep")
     points, left_out = points_of(vary, scenario, settings.replications)
     fails_nodes = any(one.scenario.failed_at_us and one.scenario.may_fail_nodes for one in points)

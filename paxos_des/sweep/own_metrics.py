@@ -1,13 +1,11 @@
 """Columns that a user's functions compute from each run."""
 
-import logging
 from collections.abc import Callable, Collection, Mapping
 from decimal import Decimal
 from math import isinf, isnan, nan
 from numbers import Real
 
 import numpy as np
-import pandas as pd
 
 from paxos_des.cluster.run import Run
 from paxos_des.errors import (
@@ -70,16 +68,3 @@ def convert_booleans(rows: list[Row], metrics: OwnMetrics) -> list[str]:
             elif not isnan(row[name]):
                 numeric.add(name)
     return sorted(numeric)
-
-
-def note_possible_proportions(table: pd.DataFrame, numeric: Collection[str]) -> None:
-    """Log the numeric metrics that may be meant as booleans. They may also be valid counts, so this
-    is not a Python warning, which could fail a test suite.
-    """
-    unitless = [name for name in numeric if not name.endswith("_us")]
-    if names := [name for name in unitless if table[name].dropna().isin((0, 1)).all()]:
-        logging.getLogger(__package__).warning(
-            "%s: every value is 0 or 1; to get the interval of a proportion instead of a count, "
-            "return a bool",
-            ", ".join(names),
-        )

@@ -8,6 +8,7 @@ the protocols that declare it. A `client_routing` that the user chose is kept.
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from paxos_des.cluster.workload import retries_early
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.names import did_you_mean, group_of
 from paxos_des.node.params import default_params
@@ -20,10 +21,12 @@ from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.text import warn_about_input
-from paxos_des.sweep.early_retries import without_early_retries
+from paxos_des.sweep.server_search import with_fixed_timeout
 
 DEFAULT = "steady"
 """The scenario that is swept if there is no other."""
+_RULES_OF_SEARCH = 4
+"""Under earlier rules, a sweep's clients retry early instead of using a `server_search`."""
 
 
 def _given_sizes(common: Scenario, protocol: ProtocolDefinition) -> dict[str, int]:
@@ -96,7 +99,10 @@ def scenario_of_point(common: Scenario, changes: Mapping[str, Any]) -> Scenario:
         scenario = scenario.replace(client_routing="sticky")
     if "request_timeout" in given:
         # The user has asked for the default value, which a run cannot tell from no choice at all.
-        scenario = without_early_retries(scenario)
+        scenario = with_fixed_timeout(scenario)
+    is_unasked = is_undecided and "early_retries" not in given and retries_early(scenario)
+    if is_unasked and scenario.rules >= _RULES_OF_SEARCH:
+        scenario = scenario.replace(early_retries="off")
     return scenario.with_given_keys(given)
 
 

@@ -1,4 +1,6 @@
-"""A user's code runs only in the runs that they ask for, and in repetitions of those."""
+"""A user's code runs only in the runs that they ask for, and in repetitions of those. A sweep
+also simulates the start of each run to find a server.
+"""
 
 import json
 import sys
@@ -93,7 +95,8 @@ def test_a_sweep_counts_its_simulations_and_can_skip_the_extra_ones(
     _, printed, _ = in_process("sweep", *options, "--quick", "--jobs=1", "--json")
 
     assert json.loads(printed)["simulations"] == len(simulated)
-    assert (len(simulated) > 2) == diagnose
+    searches = 2 * 2 * ("protocol" in keys)  # for each row, two look for a server in vain
+    assert (len(simulated) > 2 + searches) == diagnose
 
 
 @pytest.mark.parametrize(

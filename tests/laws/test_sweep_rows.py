@@ -378,7 +378,7 @@ def test_no_request_waits_for_its_client_if_only_the_leaders_lose_messages(seed)
 def test_a_throughput_of_zero_is_not_taken_for_a_share():
     table = pd.DataFrame({"drop": [1, 1], "throughput": [0.0, 0.0]})
 
-    assert summarize(table, "throughput", "drop")["high"][0] == 0
+    assert summarize(table, "throughput", "drop")[["low", "high"]].isna().all(axis=None)
 
 
 @seeds(20)

@@ -106,6 +106,8 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "override_rules",
         "clients_ask",
         "client_routing",
+        "early_retries",
+        "connections",
         "recovery_bound",
         "timed_out",
         "failure_probability",

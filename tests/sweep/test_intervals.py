@@ -102,8 +102,10 @@ def test_one_low_run_of_ten_does_not_move_the_interval_below_all_runs():
 
 
 def test_intervals_respect_bounds() -> None:
-    _, low, high, _ = one([0.2, 0.9, 1.0, 1.0, 1.0])
-    assert 0 <= low < high <= 1
+    values = [0.2, 0.9, 1.0, 1.0, 1.0]
+    (share,) = summarize(pd.DataFrame({"utilisation": values}), "utilisation", []).itertuples()
+    assert 0 <= share.low < share.high <= 1
+    assert one(values)[2] > 1, "a custom metric need not be a share"
     _, low, high, _ = one([0, 0, 0, 0, 40])
     assert low == 0
     assert high > 40 / 5

@@ -41,8 +41,9 @@ def down(at, node="node-0", **rest):
     [
         ({}, "0us", 2, False),  # idle for 98 ms of 100
         ({"requests": 3}, "0us", 2, False),  # idle at the end
-        ({"faults": [down("0us", duration="450ms")]}, "0us", 402, False),  # from the first request
-        ({"faults": [down("0us", duration="450ms")]}, "300ms", 202, False),
+        # From the first request, at 100 ms, until the client has connected and got a response.
+        ({"faults": [down("0us", duration="450ms")]}, "0us", 396.5, False),
+        ({"faults": [down("0us", duration="450ms")]}, "300ms", 196.5, False),
         ({"faults": [down("0us", duration="450ms")], "request_timeout": "200ms"}, "1s", 2, False),
         ({"failed_nodes": 1}, "0us", 2_900, True),
         ({"failed_nodes": 1}, "1s", 2_000, True),
@@ -87,7 +88,11 @@ def test_a_point_records_that_it_resets_a_key():
     scenario = EVERY_100_MS.replace(failed_nodes=1, failed_at="1s")
     (point,) = provenance_of(sweep({"failed_at": ["0us"]}, scenario, replications=1))["points"]
 
-    assert point["changes"] == {"failed_at": "0us", "client_routing": "sticky"}
+    assert point["changes"] == {
+        "failed_at": "0us",
+        "client_routing": "sticky",
+        "early_retries": "off",
+    }
 
 
 def test_a_metric_may_have_the_name_of_the_column():

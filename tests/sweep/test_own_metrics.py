@@ -8,7 +8,7 @@ from pandas.testing import assert_frame_equal
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.sweep import compare, load_table, summarize, sweep
+from paxos_des.sweep import compare, summarize, sweep
 from paxos_des.workers.dask_cluster import dask_executor
 
 SHORT = Scenario.named("steady").replace(
@@ -92,17 +92,38 @@ def test_a_wrong_function_is_named(arguments, says):
         answers(**arguments)
 
 
-def test_only_a_boolean_metric_gets_the_interval_of_a_proportion(tmp_path, caplog):
-    metrics = {"one": lambda _: 1, "count": lambda run: min(run.seed, 1), "true": lambda _: True}
+@pytest.mark.parametrize("kind", [bool, int, float])
+def test_runs_that_agree_on_0_or_1_leave_room_for_others(kind):
+    metrics = {"never": lambda _: kind(0), "always": lambda _: kind(1)}
     keys = {"metrics": metrics, "replications": 5, "horizon": "50ms", "deadline": "10ms"}
+    unseen = 1 - 0.025 ** (1 / 5)
 
-    fresh, resumed = (sweep({"acceptors": [1, 3]}, out=tmp_path, **keys) for _ in range(2))
+    table = sweep({"acceptors": [1, 3]}, **keys)
 
-    assert [said.partition(":")[0] for said in caplog.messages] == ["count, one"] * 2
-    for table in (fresh, resumed, load_table(tmp_path / "table.parquet")):
-        one, count, true = (summarize(table, name).iloc[0] for name in metrics)
-        assert (one["low"], count["high"] > 1) == (1, True)
-        assert (true["low"], true["high"]) == pytest.approx((0.025 ** (1 / 5), 1))
-        lows = [compare(table, name, "acceptors", 1)["low"][0] for name in ("true", "one")]
-        assert lows[0] < lows[1] == 0
-        assert table["true"].dtype == float
+    for name, ends in (("never", (0, unseen)), ("always", (1 - unseen, 1))):
+        assert tuple(summarize(table, name).loc[0, ["low", "high"]]) == pytest.approx(ends)
+        assert table[name].dtype == float
+    for name in (*metrics, "unanswered", "leader_changes"):
+        for found in (summarize(table, name), compare(table, name, "acceptors", 1)):
+            assert (found["low"] < found["high"]).all()
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"faults": [{"at": "100ms", "fail": "leader-0"}], "initial_primaries": "none"},
+        {"faults": [{"at": "100ms", "fail": "leader-0"}], "receive_cost": "9ms"},
+    ],
+    ids=str,
+)
+def test_no_interval_depends_on_attrs(keys):
+    metrics = {"count": lambda run: run.seed % 2, "ratio": lambda run: 0.9 - run.seed / 4}
+    brief = {"replications": 3, "horizon": "600ms", "deadline": "200ms", "diagnose": False}
+    table = sweep({"acceptors": [3, 5]}, metrics=metrics, **brief, **keys)
+    bare = table.copy()
+    bare.attrs.clear()
+
+    for name in (*metrics, "availability", "throughput", "quorum_up"):
+        assert_frame_equal(summarize(bare, name), summarize(table, name))
+        assert_frame_equal(*(compare(one, name, "acceptors", 3) for one in (bare, table)))

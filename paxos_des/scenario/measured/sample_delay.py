@@ -23,7 +23,7 @@ _RANGE = re.compile(
     r"(\d[\d.,]{0,30}|inf) ?([^\W\d]?s|)[\])]?"
 )
 """A bucket: `10-11`, `10 to 11 ms` or, from pandas, `(10, 11]` and `(-0.001, 5]`."""
-_INFINITE = ("inf", "+inf", "infinity", "\u221e")
+_INFINITE = re.compile(rf"(?i)\+?(?:inf|infinity|\u221e) ?(?:{'|'.join(UNITS_US)})?")
 _TOTALS = ("total", "average")
 _NAME_IT = "set `column` and `unit`"
 _SMALL_US = 100
@@ -52,7 +52,7 @@ def table_delay(table: SampleTable, text: str, *, is_link: bool) -> Empirical | 
         warn_about_input(f"{where}: ignored line {line}, which starts with {error[0]}")
     if times.lowers_us and (not weights or weights.kind == "percentile"):
         parse.reject(where, table.header.cells, "only bounds and counts: name these as `weights`")
-    delay = times.weighted(weights) if weights else times.each_once()
+    delay = times.weighted(weights) if weights else times.each_once(is_link=is_link)
     times.warn_of_guesses(weights)
     has_unit = times.has_unit or any(map(unit_in, remarks))
     if not has_unit and re.search("(?i)se[ckg][uo]nd", times.column.heading):  # another language
@@ -137,7 +137,7 @@ class _Times:
         self.gaps: list[tuple[TableRow, list[str]]] = []
         for row, *written in zip(body, *columns, strict=True):
             bounds = _split_range(table, row, written[0]) if has_ranges else written
-            is_open = is_gap(bounds[-1]) or bounds[-1].lower() in _INFINITE
+            is_open = is_gap(bounds[-1]) or _INFINITE.fullmatch(bounds[-1])
             (self.gaps if is_open else rows).append((row, bounds))
         first_rows = {cell: row for row, bounds in reversed(rows) for cell in bounds}
         form, us = cells.TimeFormat(first_rows, headings), {}
@@ -223,9 +223,10 @@ class _Times:
         is_whole = all(map(str.isdecimal, column.cells))
         return not self.keys.column or bool(column.kind) or self.is_in_order or is_whole
 
-    def each_once(self) -> Empirical | Quantiles:
+    def each_once(self, *, is_link: bool) -> Empirical | Quantiles:
+        """Skip a link's infinite times as lost pings, unless they are the bounds of buckets."""
         for row, (*_, cell) in self.gaps:
-            if not is_gap(cell):
+            if not is_gap(cell) and (self.is_bound or not is_link):
                 self.table.reject(row, cell, "a finite time")
         distributions.require_few_samples(len(self.times_us), self.where)
         return distributions.delay_of_counts(self.counts, self.where)

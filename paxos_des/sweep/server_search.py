@@ -1,0 +1,329 @@
+"""Finds when and where the clients of a custom protocol can start, before a run is measured.
+
+A request to a node that is down, silent or still without a leader is lost until `request_timeout`,
+which is longer than most runs of a sweep. Retrying it sooner would break a protocol that doesn't
+deduplicate, and sending further requests instead would break one that relies on `max_in_flight` or
+on consecutive numbers. So the measured run does neither.
+
+Instead, the start of the run is first simulated without checks or workload. In rounds, each client
+sends a new *probe* to every node. The earliest probe that gets a response becomes the client's
+entry in `connections`. The measured run is an ordinary run of the scenario with those entries, and
+it alone has a verdict. A client without an entry starts at once, and tries the nodes in turn.
+
+A protocol that relies on consecutive numbers may answer no probe although enough nodes are up. Then
+a second unchecked start uses early retries, until a request succeeds at its first attempt.
+"""
+
+import json
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from paxos_des.checks.check import NoErrors
+from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
+from paxos_des.cluster.guard.dropped_calls import watching_calls
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.run import Run
+from paxos_des.cluster.workload import ANY_CONTACT, could_retry_early, retries_early
+from paxos_des.errors import InputError
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.client import ScriptedRequest
+from paxos_des.node.runtime.commands import Command, Operation
+from paxos_des.node.runtime.connecting_client import PERIOD_MIN_US, ROUND_TRIPS
+from paxos_des.node.runtime.messages import Reply, Request
+from paxos_des.node.runtime.sticky_client import StickyClient
+from paxos_des.scenario.rules import Connection
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.events import CompleteEvent, SendEvent
+from paxos_des.sweep.leadership import Nodes
+from paxos_des.sweep.quorum_time import QuorumTime
+from paxos_des.sweep.service import RequestId, Window, is_read, request_id
+
+FOUND_CONNECTIONS = "found_connections"
+EARLY_RETRY_VIOLATION = "early_retry_violation"
+"""Only tables of version 10 have values in this column."""
+ROUND_MIN_US, ROUND_MAX_US = 20_000, 100_000
+ROUND_GROWTH = 0.15
+"""Within those limits, a round lasts this share of the time so far: a dead cluster is cheap."""
+SCENARIOS_KEPT = 8
+OPERATIONS_SEEN = 100
+"""A client looks for a read and a write among so many of its requests."""
+
+
+def with_connections(
+    scenario: Scenario, seed: int, extend: Callable[[Cluster], object] | None
+) -> Scenario:
+    """Return the scenario with which a sweep measures a seed."""
+    is_wanted = scenario.early_retries == "off" and could_retry_early(scenario)
+    has_responses = scenario.requests and scenario.definition.client_habits.gets_answers
+    if scenario.connections or not (is_wanted and has_responses):
+        return scenario
+    search = _simulated(_ProbeSearch, scenario, seed, extend)
+    if search is not None and not search.connections() and search.has_quorum:
+        search = _simulated(_RetrySearch, _changed(scenario, early_retries="on"), seed, extend)
+    found = () if search is None else search.connections()
+    if not found:
+        return scenario
+    known = _connected_scenarios(scenario)
+    if found not in known and len(known) < SCENARIOS_KEPT:
+        known[found] = _changed(scenario, connections=found)
+    return known.get(found) or _changed(scenario, connections=found)
+
+
+@once_per_scenario
+def _connected_scenarios(_: Scenario) -> dict[tuple[Connection, ...], Scenario]:
+    """Return a cache. Most seeds find the same connections, and a new scenario is slow to start."""
+    return {}
+
+
+def _simulated(
+    kind: type["_Search"], scenario: Scenario, seed: int, extend: Callable[[Cluster], object] | None
+) -> "_Search | None":
+    searches = []
+
+    def observe(cluster: Cluster, _: object) -> None:
+        searches.append(kind(cluster))
+
+    # The measured run reports any error that is not due to the search.
+    with suppress(InputError), watching_calls("nothing"), quiet_nodes():
+        Run(scenario, seed, (), "nothing", (NoErrors.name,), extend, observe)
+    return next(iter(searches), None)
+
+
+def connections_cell(point: Scenario, measured: Scenario) -> str | None:
+    """Return what `scenario_of_row` needs in a row."""
+    if measured.connections == point.connections:
+        return None
+    return json.dumps([connection.to_dict() for connection in measured.connections])
+
+
+def scenario_of_row(scenario: Scenario, row: Mapping[Any, Any]) -> Scenario:
+    """Return the scenario that a row was measured with, given its point's scenario."""
+    if isinstance(cell := row.get(FOUND_CONNECTIONS), str):
+        return _changed(scenario, connections=json.loads(cell))
+    if isinstance(row.get(EARLY_RETRY_VIOLATION), str):
+        return with_fixed_timeout(scenario)
+    return scenario
+
+
+def with_fixed_timeout(scenario: Scenario) -> Scenario:
+    """Return a scenario whose clients wait for `request_timeout`, even if it is the default."""
+    if not retries_early(scenario):
+        return scenario
+    return _changed(scenario, request_timeout_max_us=scenario.request_timeout_us)
+
+
+def _changed(scenario: Scenario, **keys: object) -> Scenario:
+    return scenario.replace(**keys).with_given_keys(scenario.given_keys)
+
+
+class _Probe(NamedTuple):
+    """Probes sort by preference. Reads come last, since a node may serve them without a leader."""
+
+    is_read: bool
+    sequence: int
+    sent_us: int
+    node: NodeId
+
+
+class _Prober:
+    """Makes one client send probes instead of its workload."""
+
+    def __init__(self, client: StickyClient, *, keeps_first_node: bool) -> None:
+        self.client = client
+        self.is_done = False
+        self._keeps_first_node = keeps_first_node
+        self._requests = client.count
+        self._operations: dict[bool, Operation] = {}  # by whether they read
+        self._probes: dict[int, _Probe] = {}  # by sequence number
+        self._asked: dict[int, NodeId] = {}  # after any redirect
+        self._responders: dict[int, NodeId] = {}
+        self._answered: list[_Probe] = []
+        client.count = client.arrived = 0
+        client.config = replace(client.config, max_in_flight=None, think_min_us=0, think_max_us=0)
+        client.follow({})
+
+    def send_round(self, now_us: int, on_probe: Callable[[], None]) -> None:
+        client = self.client
+        if not self._probes:
+            self._choose_operations()
+        for reads, operation in sorted(self._operations.items()):
+            for node in client.nodes_in_order():
+                self._probes[client.asked] = _Probe(reads, client.asked, now_us, node)
+                on_probe()
+                client.submit_scripted(ScriptedRequest((operation,), node))
+
+    def _choose_operations(self) -> None:
+        with suppress(Exception):  # in the measured run, the user's function is a violation
+            for sequence in range(min(self._requests, OPERATIONS_SEEN)):
+                operation = self.client.operation_of(sequence)
+                reads = is_read(Command(self.client.name, sequence, operation))
+                self._operations.setdefault(reads, operation)
+
+    def note_request(self, sequence: int, node: NodeId) -> None:
+        self._asked[sequence] = node
+
+    def note_reply(self, sequence: int, node: NodeId) -> None:
+        self._responders.setdefault(sequence, node)
+
+    def note_completion(self, sequence: int) -> None:
+        if sequence in self._probes:  # a script may add other requests
+            self._answered.append(self._probes[sequence])
+
+    @property
+    def best(self) -> _Probe | None:
+        """The earliest answered probe. If its node has forwarded it, one that saves that hop."""
+        first = min(self._answered, default=None)
+        if first is None or not self._is_detour(first):
+            return first
+        responder = self._responders.get(first.sequence)
+        direct = (
+            probe
+            for probe in self._answered
+            if probe.is_read == first.is_read
+            and probe.node == responder == self._responders.get(probe.sequence)
+        )
+        return min(direct, default=first)
+
+    def _is_detour(self, probe: _Probe) -> bool:
+        if self._keeps_first_node and probe.node == self._probes[0].node:
+            return False
+        return self._responders.get(probe.sequence) != self._asked[probe.sequence]
+
+    @property
+    def has_server(self) -> bool:
+        """Whether a write was answered, or a read if the workload has no writes."""
+        return any(probe.is_read == min(self._operations) for probe in self._answered)
+
+    @property
+    def has_ideal_server(self) -> bool:
+        """Whether no further response could give a better probe."""
+        return self._probes[0] in self._answered and not self._is_detour(self._probes[0])
+
+
+class _Search(ABC):
+    """Observes the start of a run, at most until clients would have retried anyway."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster, self._env = cluster, cluster.env
+        self._quorum = QuorumTime(cluster, Nodes(cluster), Window())
+        self._clients: dict[NodeId, StickyClient] = {}
+        for name in cluster.scenario.client_names:
+            client = cluster.machines[name].node
+            if isinstance(client, StickyClient) and client.count:
+                self._clients[name] = client
+        self._round_trip_us = prepare(cluster.scenario).client_config.round_trip_us
+        self._env.call_at(2 * cluster.scenario.request_timeout_us - 1, self._stop, None)
+
+    @property
+    def has_quorum(self) -> bool:
+        return self._quorum.can_answer
+
+    def connections(self) -> tuple[Connection, ...]:
+        found = []
+        for name in self._clients:
+            if (probe := self._best_probe(name)) is not None:
+                # The probe may have only just found the node ready, and requests may be faster.
+                at_us = probe.sent_us + self._round_trip_us if probe.sent_us else 0
+                found.append(Connection(name, probe.node, at_us))
+        return tuple(found)
+
+    @abstractmethod
+    def _best_probe(self, client: NodeId) -> _Probe | None: ...
+
+    def _stop(self, _: None) -> None:
+        self._env.stop()
+
+
+class _RetrySearch(_Search):
+    """Takes each request of the workload as a probe, unless the client retries it."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self._probes: dict[RequestId, _Probe] = {}
+        self._best: dict[NodeId, _Probe] = {}
+        cluster.trace.observe(Request, self._on_request)
+        cluster.trace.observe(CompleteEvent, self._on_complete)
+
+    def _best_probe(self, client: NodeId) -> _Probe | None:
+        return self._best.get(client)
+
+    def _on_request(self, entry: SendEvent) -> None:
+        if entry.node not in self._clients:
+            return
+        _, sequence = name = request_id(entry.message.command)
+        pending = self._clients[entry.node].asking.get(sequence)
+        if pending is None or pending.retries:
+            self._probes.pop(name, None)
+        else:
+            probe = _Probe(False, sequence, entry.time_us if sequence else 0, entry.to[0])  # noqa: FBT003
+            self._probes.setdefault(name, probe)
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        if probe := self._probes.get(request_id(entry.command)):
+            self._best.setdefault(entry.node, probe)
+        if len(self._best) == len(self._clients):
+            self._env.stop()
+
+
+class _ProbeSearch(_Search):
+    """Drives the probers of a cluster, and ends the run when they are done."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        has_contact = cluster.scenario.first_contact not in ANY_CONTACT
+        self._probers = {
+            name: _Prober(client, keeps_first_node=has_contact)
+            for name, client in self._clients.items()
+        }
+        cluster.trace.observe(Request, self._on_request)
+        cluster.trace.observe(Reply, self._on_reply)
+        cluster.trace.observe(CompleteEvent, self._on_complete)
+        self._env.call_at(0, self._send_round, None)
+
+    def _best_probe(self, client: NodeId) -> _Probe | None:
+        return self._probers[client].best
+
+    def _send_round(self, _: None) -> None:
+        now_us = self._env.now
+        for name, prober in self._probers.items():
+            machine = self._cluster.machines[name]
+            if machine.node is not prober.client:  # it has crashed, and will not wait again
+                prober.is_done = True
+            elif not (prober.is_done or machine.is_idle):
+                prober.send_round(now_us, self._cluster.stop_condition.await_request)
+        self._stop_if_done()
+        gap_us = max(
+            ROUND_MIN_US, self._round_trip_us, min(int(ROUND_GROWTH * now_us), ROUND_MAX_US)
+        )
+        self._env.call_at(now_us + gap_us, self._send_round, None)
+
+    def _on_request(self, entry: SendEvent) -> None:
+        if prober := self._probers.get(entry.node):
+            prober.note_request(entry.message.command.sequence, entry.to[0])
+
+    def _on_reply(self, entry: SendEvent) -> None:
+        if prober := self._probers.get(entry.to[0]):
+            prober.note_reply(entry.message.sequence, entry.node)
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        prober = self._probers.get(entry.node)
+        if prober is None or self._cluster.machines[entry.node].node is not prober.client:
+            return
+        had_server = prober.has_server
+        prober.note_completion(entry.command.sequence)
+        if prober.has_server and prober.has_ideal_server:
+            self._finish(prober)
+        elif prober.has_server and not had_server:  # a better probe may just be slower
+            grace_us = max(PERIOD_MIN_US, ROUND_TRIPS * self._round_trip_us, entry.time_us // 2)
+            self._env.call_at(entry.time_us + grace_us, self._finish, prober)
+
+    def _finish(self, prober: _Prober) -> None:
+        prober.is_done = True
+        self._stop_if_done()
+
+    def _stop_if_done(self) -> None:
+        if all(prober.is_done for prober in self._probers.values()):
+            self._env.stop()
