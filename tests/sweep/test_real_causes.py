@@ -210,15 +210,15 @@ def test_a_figure_has_the_same_notes(vary, metric, note):
     assert note in axes.get_title("right")
 
 
-def test_a_run_without_a_quorum_is_explained_only_if_it_decides_the_exit_code():
+def test_a_run_without_a_quorum_is_explained_only_if_no_other_is_unknown():
     command = ("sweep", "--replications=1", "--jobs=1", "--set=horizon=1100ms")
 
     by_design = in_process(*command, "--vary=failed_acceptors=3,0")[1]
     mixed = in_process(*command, "--vary=failed_acceptors=3,0", "--vary=drop=0,1")[1]
     code, all_down, _ = in_process(*command, "--vary=failed_acceptors=3")
 
-    assert "unknown run" not in by_design
-    assert "unknown run is seed 0 with failed_acceptors=0, drop=1" in mixed
+    assert "unknown run is seed 0 with failed_acceptors=3" in by_design
+    assert "unknown run with a quorum is seed 0 with failed_acceptors=0, drop=1" in mixed
     assert "something-chosen: no request is answered" in mixed
     assert (code, "no request is answered" in all_down) == (3, True)
     assert json.loads(in_process(*command, "--vary=failed_acceptors=3,0", "--json")[1])["reason"]
