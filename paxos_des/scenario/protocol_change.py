@@ -24,8 +24,10 @@ from paxos_des.scenario.acceptor_counts import (
 )
 from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.keys import FIELDS, parse_keys
+from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.protocol.definition import ProtocolSettings
 from paxos_des.scenario.protocols import definition_of
+from paxos_des.scenario.rules import NodeCounts
 from paxos_des.sim.link_words import join_names
 from paxos_des.support.text import warn_about_input
 
@@ -35,7 +37,8 @@ if TYPE_CHECKING:
 Values = Mapping[str, Any]
 _WORKLOAD = ("state_machine", "operations", "key_count")
 _NAMING_NODES = ("nodes", "first_contact")
-_RULES_OF_OWN_OPERATIONS = 4
+_RULES_OF_CHANGE = 4
+"""The first rules under which a class brings its operations and its fellow roles."""
 _LATER: ContextVar[Values] = ContextVar("later_keys", default=MappingProxyType({}))
 _HELD: ContextVar[list[str] | None] = ContextVar("held_warnings", default=None)
 
@@ -64,6 +67,20 @@ def _warn(warning: str) -> None:
         held.append(warning)
 
 
+def runs_class_alone(scenario: "Scenario", keys: Values) -> bool:
+    """Return whether a class that extends one role of a protocol runs without the other roles.
+
+    It does under old rules, and if `nodes` counts only one group, as in a saved run of it.
+    """
+    stated = {**keys, **{key: one for key, one in _LATER.get().items() if one is not None}}
+    if (nodes := stated.get("nodes")) is not None:
+        counts = dict(nodes.groups) if isinstance(nodes, NodeCounts) else nodes
+        return not isinstance(counts, Mapping) or ONLY_GROUP in counts
+    if "nodes" in scenario.given_keys and scenario.nodes.groups:
+        return ONLY_GROUP in dict(scenario.nodes.groups)
+    return stated.get("rules", scenario.rules) in range(_RULES_OF_CHANGE)
+
+
 def fit_operations(values: dict[str, Any], before: Values, preset: "Scenario") -> None:
     """Remove or restore a preset's workload, so that the order of the keys does not matter."""
     if not preset.operations.weights:
@@ -76,7 +93,7 @@ def fit_operations(values: dict[str, Any], before: Values, preset: "Scenario") -
 
 def _replaced_workload(values: Values) -> tuple[str, ...]:
     """Return the keys of a preset that give way to the operations of the protocol's classes."""
-    if values["rules"] < _RULES_OF_OWN_OPERATIONS or "operations" in values["given_keys"]:
+    if values["rules"] < _RULES_OF_CHANGE or "operations" in values["given_keys"]:
         return ()
     protocol = definition_of(values["protocol"])
     if not protocol.declared.operations:

@@ -4,24 +4,41 @@ A file name is enough if the file defines only one node class, one subclass each
 `Leader`, or the roles of one protocol, which become its groups. A base class is not counted if it
 is abstract, has no handlers, or has a name starting with `_`. Nor is a base of all the roles,
 unless it gives the checks something to judge.
+
+A subclass of one of those roles replaces that role, and the protocol keeps its other roles.
 """
 
 import re
+import sys
+from collections.abc import Collection, Iterator, Mapping
 from inspect import isabstract
 from itertools import permutations
+from pathlib import Path
 from types import ModuleType
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import calls, eventually_of, serves_requests
-from paxos_des.scenario.own_protocol import class_names, is_bare_file, module_in_file, name_of
+from paxos_des.scenario.own_protocol import (
+    ONLY_GROUP,
+    Kinds,
+    NameOrigin,
+    class_names,
+    is_bare_file,
+    module_in_file,
+    name_of,
+    path_from_here,
+)
 from paxos_des.scenario.parse import WrittenAs, text
-from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
+from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, protocol_named
 from paxos_des.support.shell_words import quote_word, with_slashes
 
 _SUPPORTING_ROLES = frozenset(("Acceptor", "Learner", "Follower", "Backup", "Participant"))
 """A class with one of these names is not a protocol on its own."""
+_PARTIAL_ROLES = _SUPPORTING_ROLES | {"Leader", "Proposer"}
+"""Beside a supporting role, nor is a class with one of these names."""
+_GROUP = re.compile("[a-z][a-z0-9_]{0,30}")
 _WORD = "[A-Z][a-z]+"
 
 
@@ -50,20 +67,136 @@ def _protocol_in_file(file: str, where: str) -> str:
     by_role = {paxos.role_of(kind): name for name, kind in classes.items()}
     if None not in by_role and len(by_role) == len(classes):
         return ",".join(sorted(f"{role}={file}:{name}" for role, name in by_role.items()))
+    names = {kind: f"{file}:{name}" for name, kind in classes.items()}
+    if groups := _groups_among(classes):
+        return _name_of_groups(groups, names)
     advice = f"name one, as in {file}:{first}"
-    roles = _roles_of(classes)
-    groups = {_group_name(role): name for role, name in roles.items()}
-    if len(chosen := groups if None in by_role else by_role) > 1:
-        together = ",".join(f"{group}={file}:{name}" for group, name in chosen.items())
-        is_whole = by_role.keys() == {None} and len(class_names(together)) == len(roles)
-        kinds = {role: classes[name] for role, name in roles.items()}
-        bases = [kind for kind in classes.values() if kind not in kinds.values()]
-        if is_whole and _are_roles(kinds) and all(_only_helps(base, kinds) for base in bases):
-            return together
+    chosen = {_group_name(role): name for role, name in _roles_of(classes).items()}
+    if variants := [kind for kind in names if _protocol_around(kind)]:
+        advice = f"name one to replace its role, as in {names[variants[0]]}"
+    elif len(listed := chosen if None in by_role else by_role) > 1:
+        together = ",".join(f"{group}={file}:{name}" for group, name in listed.items())
         option = f"--protocol {quote_word(together)}"
         advice = f"for a group of nodes of each kind, use {option} (or {advice})"
     message = f"{where}: {file} has the classes {', '.join(classes)}: {advice}"
     raise ScenarioError(message)
+
+
+def whole_protocol(name: str) -> str:
+    """Return the name of a class with the other roles of its protocol, if it extends one role."""
+    if class_names(name).keys() != {ONLY_GROUP}:
+        return name
+    kind = definition_of(name).kinds.get(ONLY_GROUP)
+    if kind is None:
+        return name
+    if groups := _protocol_around(kind):
+        return _name_of_groups(groups, {kind: name})
+    for base, module in _bases_of(kind):
+        if base.__name__ in _PARTIAL_ROLES and module.__name__ != kind.__module__:
+            _refuse_unclear_role(name, kind, base, module)
+    return name
+
+
+def _refuse_unclear_role(name: str, kind: type[Node], base: type[Node], module: ModuleType) -> None:
+    """Refuse to run one role alone just because the other classes in its file are unclear."""
+    classes = _original_classes(module)
+    roles = {role: classes[one] for role, one in _roles_of(classes).items()}
+    extended = [one for one in roles.values() if issubclass(kind, one)]
+    if len(roles) > 1 and extended == [base] and not _SUPPORTING_ROLES.isdisjoint(roles):
+        groups = {_group_name(role): kind if one is base else one for role, one in roles.items()}
+        option = f"--protocol {quote_word(_name_of_groups(groups, {kind: name}))}"
+        message = (
+            f"protocol: cannot tell which classes of {module.__name__} run beside {kind.__name__}; "
+            f"list them, as in {option} (or set nodes=3 to run it alone)"
+        )
+        raise ScenarioError(message)
+
+
+def _groups_among(classes: dict[str, type[Node]], seen: Collection[ModuleType] = ()) -> Kinds:
+    """Return the protocol that a module's classes make up, alone or with the roles they extend."""
+    own, completed = _clear_groups(classes), _with_other_roles([*classes.values()], seen)
+    return completed if completed.keys() - own.keys() else own
+
+
+def _with_other_roles(variants: list[type[Node]], seen: Collection[ModuleType] = ()) -> Kinds:
+    """Return the protocol in which each class replaces a different role; none if there is none."""
+    for base, module in _bases_of(variants[0]) if variants else ():
+        classes = _original_classes(module)
+        if module in seen or variants[0] in classes.values():
+            continue
+        groups = _groups_among(classes, (*seen, module))
+        if base in groups.values():
+            replaced = {
+                group: kind
+                for group, role in groups.items()
+                for kind in variants
+                if issubclass(kind, role)
+            }
+            is_one_each = len(replaced) == len(variants) and {*replaced.values()} == {*variants}
+            return groups | replaced if is_one_each else {}
+    return {}
+
+
+def _protocol_around(kind: type[Node]) -> Kinds:
+    """Return the protocol of which a class replaces a role; none if the class may be whole."""
+    groups = _with_other_roles([kind])
+    if any(group.capitalize() in _SUPPORTING_ROLES for group in groups):
+        return groups
+    # The classes beside a variant are often unrelated, and those beside a server are optional.
+    is_beside = sum(one.__module__ == kind.__module__ for one in groups.values()) > 1
+    return {} if not groups or is_beside or _has_outcome(kind) else groups
+
+
+def _bases_of(kind: type[Node]) -> Iterator[tuple[type[Node], ModuleType]]:
+    """Yield the user's node classes that a class extends, the nearest first, with their modules."""
+    for base in kind.__mro__[1:]:
+        module = sys.modules.get(base.__module__)
+        if module is not None and issubclass(base, Node) and not is_of_package(base):
+            yield base, module
+
+
+def _original_classes(module: ModuleType) -> dict[str, type[Node]]:
+    """Return a module's node classes without the variants that it defines of them."""
+    classes = _node_classes(module)
+    bases = {base for kind in classes.values() for base in kind.__mro__[1:]} & {*classes.values()}
+    leaves = [kind for kind in classes.values() if kind not in bases]
+    roles = tuple(base for base in bases if not all(issubclass(kind, base) for kind in leaves))
+    return {name: kind for name, kind in classes.items() if not {*kind.__mro__[1:]} & {*roles}}
+
+
+def _clear_groups(classes: dict[str, type[Node]]) -> Kinds:
+    """Return the group of each role; none unless the classes clearly make up one protocol."""
+    if len(classes) <= 1 or any(map(protocol_named(DEFAULT_PROTOCOL).role_of, classes.values())):
+        return {}
+    roles = {role: classes[name] for role, name in _roles_of(classes).items()}
+    groups = {_group_name(role): kind for role, kind in roles.items()}
+    is_whole = 1 < len(groups) == len(roles) and all(map(_GROUP.fullmatch, groups))
+    bases = [kind for kind in classes.values() if kind not in roles.values()]
+    is_clear = is_whole and _are_roles(roles) and all(_only_helps(base, roles) for base in bases)
+    return groups if is_clear else {}
+
+
+def _name_of_groups(groups: Kinds, names: Mapping[type[Node], str]) -> str:
+    """Return the name of a protocol, given the `names` of some classes. If those name a file, so do
+    the others, because their modules can be imported only from its directory.
+    """
+    known, name = next(iter(names.items()))
+    place, origin = name.rpartition(":")[0], NameOrigin.of(name)
+    named: dict[str, object] = {}
+    for group, kind in groups.items():
+        file = Path(getattr(sys.modules.get(kind.__module__), "__file__", None) or "")
+        is_local_file = file.suffix == ".py" and "site-packages" not in file.parts
+        if kind in names:
+            named[group] = names[kind]
+        elif origin and origin.given:  # passed as an object
+            named[group] = kind
+        elif kind.__module__ == known.__module__:
+            named[group] = f"{place}:{kind.__qualname__}"
+        elif place.endswith(".py") and is_local_file:
+            named[group] = f"{path_from_here(file.resolve())}:{kind.__qualname__}"
+        else:
+            named[group] = kind
+    return name_of(named)
 
 
 def _are_roles(classes: dict[str, type[Node]]) -> bool:

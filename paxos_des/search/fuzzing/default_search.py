@@ -15,6 +15,7 @@ from paxos_des.scenario.groups import DEFAULT_NODES, declared_sizes, searched_co
 from paxos_des.scenario.implicit_nemesis import keeping_nodes_down
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol_change import setting_later
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of
 from paxos_des.scenario.scenario import Scenario, as_scenario, with_protocol
 from paxos_des.search.drawing.fitter import Fitter
@@ -40,9 +41,10 @@ class Unnamed(NamedTuple):
     def scenario(self, strategy: str = DEFAULT) -> Scenario:
         """Return the scenario that is searched. If scenarios are drawn, return the simplest."""
         named = {} if self.protocol is None else {"protocol": self.protocol}
-        name = Scenario().parse(named, "").get("protocol", DEFAULT_PROTOCOL)
-        if "protocol" in self.keys:
-            name = Scenario().parse({"protocol": self.keys["protocol"]}, self.where)["protocol"]
+        with setting_later(self.keys):
+            name = Scenario().parse(named, "").get("protocol", DEFAULT_PROTOCOL)
+            if "protocol" in self.keys:
+                name = Scenario().parse({"protocol": self.keys["protocol"]}, self.where)["protocol"]
         definition = definition_of(name)
         preset = as_scenario(definition.preset)
         if strategy != DEFAULT:

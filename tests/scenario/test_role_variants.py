@@ -1,0 +1,124 @@
+"""A subclass of one role of a custom protocol replaces that role."""
+
+import json
+import sys
+from importlib import import_module
+from itertools import count
+from pathlib import Path
+
+import pytest
+from shell import assert_refuses, in_process
+
+from paxos_des import Scenario
+from paxos_des.scenario.scenario import as_scenario
+
+BODIES = {
+    "serves": "def on_request(self, request): self.reply(request)",
+    "helps": "def on_message(self, sender, message): pass",
+    "fails": "def on_start(self): assert len(self.nodes) == 3",
+}
+NUMBERS = count()
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+
+
+def write(classes, imports="paxos_des", folder="."):
+    """Write a file with a new name, and return that name."""
+    source = f"from {imports.removesuffix('.py')} import *\n"
+    for name, body in map(str.split, classes.split(", ")):
+        source += f"class {name}{'' if '(' in name else '(Node)'}:\n    {BODIES[body]}\n"
+    file = Path(folder, f"roles_{next(NUMBERS)}.py")
+    file.write_text(source)
+    sys.path_importer_cache.clear()
+    return file.as_posix()
+
+
+def classes_of(scenario):
+    return " ".join(f"{group}={one.__name__}" for group, one in scenario.definition.kinds.items())
+
+
+PAXOS = "Acceptor helps, Leader serves"
+
+
+@pytest.mark.parametrize(
+    ("original", "variant", "expected"),
+    [
+        (PAXOS, "Mine(Acceptor)", "acceptor=Mine leader=Leader"),
+        (PAXOS, "Mine(Leader)", "acceptor=Acceptor leader=Mine"),
+        (f"{PAXOS}, Other(Leader) helps", "Mine(Acceptor)", "acceptor=Mine leader=Leader"),
+        (f"{PAXOS}, Other(Leader) helps", "Mine(Other)", "acceptor=Acceptor leader=Mine"),
+        (
+            "Base helps, LeaderNode(Base) serves, AcceptorNode(Base) helps",
+            "Mine(AcceptorNode)",
+            "leader=LeaderNode acceptor=Mine",
+        ),
+        ("Front serves, Cache helps", "Mine(Cache)", "front=Front cache=Mine"),
+        ("Raft serves, Monitor helps", "Mine(Raft)", "node=Mine"),
+        ("Raft serves, Zab serves", "Mine(Raft)", "node=Mine"),
+        (f"{PAXOS}, Learner helps", "Mine(Acceptor,Leader)", "node=Mine"),
+    ],
+)
+def test_a_file_a_name_and_a_class_give_the_same_roles(original, variant, expected):
+    file = write(f"{variant} helps", imports=write(original))
+
+    for protocol in (file, f"{file}:Mine"):
+        assert classes_of(Scenario(protocol=protocol)) == expected
+    assert classes_of(Scenario(protocol=import_module(Path(file).stem).Mine)) == expected
+
+
+def test_a_file_may_replace_several_roles_and_be_extended_in_turn():
+    original = write(f"{PAXOS}, Learner helps")
+    both = write("Quick(Leader) helps, Lax(Acceptor) helps", imports=original)
+    last = write("Mine(Lax) helps", imports=both)
+
+    assert classes_of(Scenario(protocol=both)) == "acceptor=Lax leader=Quick learner=Learner"
+    assert classes_of(Scenario(protocol=last)) == "acceptor=Mine leader=Quick learner=Learner"
+
+
+@pytest.mark.parametrize("is_beside", [False, True])
+def test_the_refusal_of_two_variants_names_one_that_works(is_beside):
+    variants = "One(Acceptor) helps, Two(Acceptor) helps"
+    file = write(f"{PAXOS}, {variants}") if is_beside else write(variants, imports=write(PAXOS))
+    said = in_process("run", file)
+
+    assert_refuses("name one", said)
+    assert classes_of(Scenario(protocol=said[2].split()[-1])) == "acceptor=One leader=Leader"
+
+
+def test_the_refusal_of_unclear_roles_has_options_that_work():
+    file = write("Mine(Acceptor) helps", imports=write("Acceptor serves, Leader serves"))
+    said = in_process("run", file)
+    protocol = said[2].partition("--protocol ")[2].split()[0]
+
+    assert_refuses("set nodes=3", said)
+    assert classes_of(Scenario(protocol=protocol)) == "acceptor=Mine leader=Leader"
+    assert in_process("fuzz", file, "--set=nodes=3", "--seeds=1", "--jobs=1")[0] == 0
+
+
+@pytest.mark.parametrize(("key", "value"), [("nodes", 2), ("rules", 3)])
+def test_a_number_of_nodes_and_old_rules_run_the_class_alone(key, value):
+    file = write("Mine(Leader) helps", imports=write(PAXOS))
+    alone = Scenario(protocol=file, **{key: value})
+    same = (
+        as_scenario("own", protocol=file, settings=[f"{key}={value}"]),
+        Scenario.from_dict(alone.to_dict(), where="saved"),
+        alone.replace(protocol=alone.protocol),
+    )
+
+    assert {classes_of(one) for one in (alone, *same)} == {"node=Mine"}
+
+
+def test_a_failure_of_a_variant_in_another_directory_replays_and_takes_a_fix():
+    Path("inner").mkdir()
+    original = Path(write(PAXOS, folder="inner")).name
+    buggy = write("Mine(Acceptor) fails", imports=original, folder="inner")
+    fixed = write("Mine(Acceptor) helps", imports=original, folder="inner")
+
+    assert in_process("run", buggy, "--save", "saved.json")[0] == 1
+    assert f"inner/{original}:Leader" in json.loads(Path("saved.json").read_text())["protocol"]
+    assert in_process("replay", "saved.json")[0] == 1
+    assert in_process("replay", "saved.json", "--exact", "--protocol", fixed)[0] == 0
