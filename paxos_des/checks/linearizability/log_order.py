@@ -59,7 +59,7 @@ class LogOrder:
         """Return when each logged request takes effect, in the order of its log: once the log is
         known up to it, but before it or any later request ends.
         """
-        moments = {}
+        moments: dict[CommandId, int] = {}
         for log in self._logs(operations):
             known = list(accumulate((self._learned[request].index for request in log), max))
             latest = known[-1]

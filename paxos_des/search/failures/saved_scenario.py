@@ -17,6 +17,7 @@ from paxos_des.scenario.own_protocol import (
     search_in,
     source_file,
 )
+from paxos_des.scenario.protocol_name import whole_protocol
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import CODE_KEYS
@@ -50,9 +51,11 @@ def scenario_with_code(
         raise MissingCodeError.of(error.problem, where) from None
     saved = keys.get("nodes")
     is_custom = groups and definition_of(protocol).kinds
-    if is_custom and isinstance(saved, Mapping) and len(saved) > 1 and saved.keys() != groups:
-        expected = f"the saved groups, as in {printable(_placeholder(saved))[:200]}"
-        raise ScenarioError(mismatch(f"{where}, protocol", expected, ", ".join(groups)))
+    if is_custom and isinstance(saved, Mapping) and len(saved) > 1:
+        groups = kinds_of(whole_protocol(protocol)).keys()  # a fix may replace just one role
+        if saved.keys() != groups:
+            expected = f"the saved groups, as in {printable(_placeholder(saved))[:200]}"
+            raise ScenarioError(mismatch(f"{where}, protocol", expected, ", ".join(groups)))
     return Scenario.from_dict(keys, where=where)
 
 
