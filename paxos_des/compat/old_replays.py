@@ -14,7 +14,6 @@ from paxos_des.names import NodeId
 from paxos_des.scenario.keys import NEWEST_RULES
 from paxos_des.search.failures.failure import Failure, is_same_bug, is_same_violation, is_saved_run
 from paxos_des.search.fixes.verdict import Replayed
-from paxos_des.sim.events import DropEvent, SendEvent
 
 LAST_WITH_OWN_LOSSES = 3
 """Up to these `rules`, a node's message to itself could be lost without a crash."""
@@ -67,15 +66,13 @@ def _loser_of_own_message(run: Run | None) -> NodeId | None:
         return None
     senders: dict[int, NodeId] = {}
     with quiet_nodes():
-        for event in run.trace:
-            if isinstance(event, SendEvent):
-                senders[event.index] = event.node
-            elif (
-                isinstance(event, DropEvent)
-                and event.reason in ("loss", "stopped")
-                and senders.get(event.message_id) == event.node
-            ):
-                return event.node
+        for entry in run.trace:
+            node: NodeId = entry["node"]
+            is_loss = entry["event"] == "drop" and entry["reason"] in ("loss", "stopped")
+            if entry["event"] == "send":
+                senders[entry["index"]] = node
+            elif is_loss and senders.get(entry["message_id"]) == node:
+                return node
     return None
 
 
