@@ -12,6 +12,7 @@ bandwidth.
 
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterable, Mapping
+from copy import copy as shallow_copy
 from functools import partial
 from typing import Any
 
@@ -154,6 +155,17 @@ class ScheduledRun(Attempt):
             verdict, violation, behaviour, len(env.executed), scenario, schedule,
             verdicts=verdicts or {}, **further,
         )  # fmt: skip
+
+    def schedule_with_times(self, moved_us: Mapping[int, int]) -> tuple[Choice, ...]:
+        """Return the `schedule` of a run in which the steps at some times happen at other times."""
+        env = shallow_copy(self.env)
+        env.executed_us = [moved_us.get(at_us, at_us) for at_us in env.executed_us]
+        env.withdrawn_us = {n: moved_us.get(at_us, at_us) for n, at_us in env.withdrawn_us.items()}
+        env.history = [
+            (event, moved_us.get(since_us, since_us), default_us)
+            for event, since_us, default_us in env.history
+        ]
+        return _schedule_of(self.scenario, self.operations, env, ends_in_time=self.ends_in_time)
 
 
 def run_scheduled(

@@ -73,6 +73,7 @@ class Effect(NamedTuple):
     has_answer: bool = False
     error: tuple[str, str] | None = None
     alarms: tuple[Alarm, ...] = ()  # those that run afterwards
+    is_unawaited: bool = False  # no process takes the message yet, so it stays in the network
 
 
 Starts = dict[tuple[int, ...], Effect]
@@ -100,6 +101,7 @@ class LocalStates:
         self.with_timers: set[int] = set()  # states of servers
         self.lives: Numbering[Life] = Numbering()
         self.inputs: Numbering[Input] = Numbering()
+        self.own_messages: set[int] = set()  # the inputs that a node sends to itself
         self.facts: Numbering[tuple[NodeId, Any, Any]] = Numbering()  # who has learned what, where
         self.alarms: dict[int, tuple[Alarm, ...]] = {}  # by state, if the scope has timeouts
         self.expiries = cache(self._expiries)
@@ -215,7 +217,7 @@ class LocalStates:
         if probe.error is not None:
             return Effect((), error=probe.error)
         if inbox and not inbox.is_empty and node not in self._with_inbox:
-            return Effect((before,))
+            return Effect((before,), is_unawaited=True)
         for declared in _invariants_of(probe.runtime.node):
             if not any(is_same_function(declared.function, known) for known in self.invariants):
                 self._note_unevaluated(too_late(declared))
@@ -244,6 +246,8 @@ class LocalStates:
         key = key_of_data(content)
         number = self.inputs.number((node, sender, key), Input(node, sender, content))
         self._contents[number] = key
+        if sender == node:
+            self.own_messages.add(number)
         return number
 
     def _longer(self, state: int, number: int) -> Life:
@@ -282,11 +286,20 @@ class LocalStates:
         return {
             torn: restart._replace(
                 states=whole.states + restart.states,
-                sent=whole.sent[:sent] + restart.sent,
+                sent=self.without_own(whole.sent[:sent]) + restart.sent,
                 facts=whole.facts[:facts] + restart.facts,
             )
             for torn, restart in self.starts(next_life, crashes - 1).items()
         }
+
+    def without_own(self, messages: tuple[int, ...]) -> tuple[int, ...]:
+        """Return the messages that survive a crash of their sender or receiver."""
+        return tuple(message for message in messages if message not in self.own_messages)
+
+    @property
+    def has_early_output(self) -> bool:
+        """Whether a node with a disk has sent with `waits=False` in any state so far."""
+        return self._roster.has_early_output and self._scope.scenario.has_disks
 
     def ignores(self, state: int, number: int) -> bool:
         """Whether an input changes nothing. After a write, a crash could still show it."""

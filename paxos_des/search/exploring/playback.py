@@ -7,6 +7,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.scheduled_run import run_scheduled
 from paxos_des.search.exploring.local_states import Input, LocalStates, key_of_data
 from paxos_des.search.exploring.moves import NodeStep
+from paxos_des.search.exploring.own_messages import possible_schedules
 from paxos_des.search.exploring.scope import Scope
 from paxos_des.search.exploring.timetable import Timetable
 from paxos_des.search.failures import Failure
@@ -48,10 +49,11 @@ def failure_of_steps(
             found = {"strategy": "explore"} | note_on_checks(
                 current_checks(scenario, scope.selected)
             )
-            if failure := Failure.of(run.scenario, run.schedule(), run.violation.check, found):
-                # Otherwise, a replay would blame a fix for responses that the protocol never sent.
-                needs_note = failure.scenario.definition.kinds and not failure.violation.runaway
-                return with_unanswered_noted(failure) if needs_note else failure
+            for schedule in possible_schedules(run):
+                if failure := Failure.of(run.scenario, schedule, run.violation.check, found):
+                    # Otherwise, a replay would blame a fix for responses that were never sent.
+                    needs_note = failure.scenario.definition.kinds and not failure.violation.runaway
+                    return with_unanswered_noted(failure) if needs_note else failure
     return None
 
 

@@ -12,7 +12,7 @@ run, so its shrunk schedules may say either.
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import product
 
 from msgspec.structs import replace
@@ -127,15 +127,20 @@ def could_be_drawn(scenario: Scenario, overrides: Iterable[Choice]) -> bool:
 
 
 def possible_part(
-    scenario: Scenario, overrides: tuple[Choice, ...], bound: NemesisConfig | None
+    scenario: Scenario,
+    overrides: tuple[Choice, ...],
+    *,
+    has_any_timing: bool = False,
+    bound: NemesisConfig | None = None,
 ) -> tuple[Choice, ...]:
     """Return a schedule without the overrides that would make it impossible."""
-    if why_impossible(scenario, overrides, bound=bound) is None:
+    problem_of = partial(why_impossible, scenario, has_any_timing=has_any_timing, bound=bound)
+    if problem_of(overrides) is None:
         return overrides
     kept: list[Choice] = []
     for override in overrides:
         together = (*kept, override) if fault_of(override) else (override,)
-        if why_impossible(scenario, together, bound=bound) is None:
+        if problem_of(together) is None:
             kept.append(override)
     return tuple(kept)
 
