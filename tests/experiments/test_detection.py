@@ -5,6 +5,7 @@ from importlib import import_module
 from random import Random
 
 import pytest
+from auditor import breaches
 from msgspec.structs import replace
 
 from experiments.detection import run
@@ -17,6 +18,8 @@ from experiments.detection.search import Job, Result, Sample, search
 from experiments.detection.versions import ROOT, result_name
 from paxos_des.paxos import MUTANTS
 from paxos_des.search import fuzz
+from paxos_des.search.failures.failure import allows_any_timing
+from paxos_des.search.failures.possible_runs import why_impossible
 
 pytestmark = [
     pytest.mark.usefixtures("restored_import_path", "no_fresh_process"),
@@ -45,6 +48,33 @@ def test_a_bug_fails_its_proof_and_its_twin_passes(name):
     assert violation.check != "no-exceptions", violation
     assert name in MUTANTS or (violation.check == "liveness") == (bug.group == "liveness")
     assert proof.replay(bug.twin_keys(), **options).verdict == "ok"
+
+
+@pytest.mark.quality
+@pytest.mark.parametrize("name", BUGS)
+def test_a_proof_is_a_violation_that_its_scenario_allows(name, tmp_path):
+    options = {"checks": [MUTANTS[name].check]} if name in MUTANTS else {}
+    replayed = proof_of(BUGS[name]).replay(BUGS[name].buggy_keys(), **options)
+    scenario, has_any_timing = replayed.scenario, allows_any_timing(replayed.scenario)
+    replayed.trace.save(tmp_path / "proof.jsonl")
+
+    assert replayed.verdict == "violated"
+    assert has_any_timing or not replayed._is_mistimed
+    assert why_impossible(scenario, replayed.overrides, has_any_timing=has_any_timing) is None
+    assert breaches(tmp_path / "proof.jsonl", has_any_timing=has_any_timing) == []
+
+
+def one_bug_per_twin():
+    twins = {repr((bug.file, bug.classes, bug.keys, bug.omitted)): bug for bug in BUGS.values()}
+    return list(twins.values())
+
+
+@pytest.mark.quality
+@pytest.mark.parametrize("bug", one_bug_per_twin(), ids=lambda bug: bug.name)
+def test_a_correct_twin_passes_the_default_search(bug):
+    report = fuzz(seeds=200, shrink=False, **bug.keys | bug.twin_keys())
+
+    assert (report.verdict, report.violated) == ("ok", 0), report
 
 
 @pytest.mark.parametrize("group", GROUPS)
