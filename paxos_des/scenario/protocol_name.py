@@ -115,7 +115,7 @@ def _refuse_unclear_role(name: str, kind: type[Node], base: type[Node], module: 
 def _groups_among(classes: dict[str, type[Node]], seen: Collection[ModuleType] = ()) -> Kinds:
     """Return the protocol that a module's classes make up, alone or with the roles they extend."""
     own, completed = _clear_groups(classes), _with_other_roles([*classes.values()], seen)
-    return completed if completed.keys() - own.keys() else own
+    return completed if len(completed) > len(own) else own
 
 
 def _with_other_roles(variants: list[type[Node]], seen: Collection[ModuleType] = ()) -> Kinds:

@@ -79,6 +79,12 @@ def test_a_file_may_replace_several_roles_and_be_extended_in_turn():
     assert classes_of(Scenario(protocol=last)) == "acceptor=Mine leader=Quick learner=Learner"
 
 
+def test_a_file_that_replaces_every_role_names_the_groups_after_its_own_classes():
+    both = write("FastAcceptor(Acceptor) helps, Proposer(Leader) helps", imports=write(PAXOS))
+
+    assert classes_of(Scenario(protocol=both)) == "fastacceptor=FastAcceptor proposer=Proposer"
+
+
 @pytest.mark.parametrize("is_beside", [False, True])
 def test_the_refusal_of_two_variants_names_one_that_works(is_beside):
     variants = "One(Acceptor) helps, Two(Acceptor) helps"
