@@ -118,6 +118,15 @@ def test_a_number_of_nodes_and_old_rules_run_the_class_alone(key, value):
     assert {classes_of(one) for one in (alone, *same)} == {"node=Mine"}
 
 
+def test_a_sweep_over_numbers_of_nodes_runs_the_class_alone_too():
+    file = write("Mine(Leader) helps", imports=write(PAXOS))
+    options = "--vary=nodes=1,2", "--replications=1", "--quick", "--jobs=1", "--json"
+
+    _, printed, _ = in_process("sweep", "--protocol", file, *options)
+
+    assert json.loads(printed)["runs"] == 2
+
+
 def test_a_failure_of_a_variant_in_another_directory_replays_and_takes_a_fix():
     Path("inner").mkdir()
     original = Path(write(PAXOS, folder="inner")).name
