@@ -24,12 +24,20 @@ _LIFTED_BAN = re.compile(
     r"RuntimeError: random\.\w+ gives another result|TypeError: send: expected a dataclass"
     r"|ValueError: .*: times are in seconds|does not expect messages, got"
 )
+_LEAK = re.compile(r"RuntimeError: (?:generator|coroutine|async generator) raised Stop")
 """These texts can never change, because the digests of old runs cover them."""
 
 
 def is_lifted_ban(violation: Violation | None) -> bool:
     """Return whether an old rule has refused something that today's rules may allow."""
     return violation is not None and bool(_LIFTED_BAN.search(violation.message))
+
+
+def is_same_leak(violation: Violation, failure: "Failure") -> bool:
+    """Return whether both are a StopIteration that has escaped from a generator. Before 0.13, its
+    line was that of the generator's caller.
+    """
+    return bool(_LEAK.search(violation.message) and _LEAK.search(failure.message))
 
 
 def details_of_event(event: ErrorEvent) -> ErrorDetails:

@@ -32,6 +32,7 @@ from paxos_des.errors import (
     from_outside,
     raise_if_from_outside,
     refuse,
+    tracebacks_of,
 )
 from paxos_des.names import is_of_package
 from paxos_des.program_hooks import program_hooks
@@ -195,13 +196,12 @@ def _with_parts(values: list[object]) -> list[object]:
 
 def _calls(error: BaseException) -> list[TracebackType]:
     """Return the calls of a traceback, without those in Python and in our dependencies."""
-    calls, call = [], error.__traceback__
-    while call is not None:
+    calls = []
+    for call in tracebacks_of(error):
         module, file = map(call.tb_frame.f_globals.get, ("__name__", "__file__"))
         is_thread = module in _OF_THREADS and call.tb_frame.f_code.co_name == "run"
         if is_thread or not _is_library(module, file):
             calls.append(call)
-        call = call.tb_next
     return calls
 
 

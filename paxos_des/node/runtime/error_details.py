@@ -2,12 +2,11 @@
 
 from collections.abc import Iterable
 from pathlib import Path
-from traceback import walk_tb
 from types import FrameType
 
 import msgspec
 
-from paxos_des.errors import protocol_calls, text_of_exception
+from paxos_des.errors import protocol_calls, stack_of, text_of_exception
 
 
 class Line(msgspec.Struct, frozen=True):
@@ -40,7 +39,7 @@ def details_of(
     is_plain_assertion = type(error) is AssertionError and bool(text_of_exception(error))
     return ErrorDetails(
         exception=None if is_plain_assertion else type(error).__name__,
-        line=innermost_line(walk_tb(error.__traceback__), classes),
+        line=innermost_line(stack_of(error), classes),
         is_at_end=is_at_end,
         invariant=invariant,
     )
