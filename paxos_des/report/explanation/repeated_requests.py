@@ -2,8 +2,12 @@
 
 If a retried request takes effect twice and may have caused the violation, the summary says so, and
 mentions `client_retries`, which can disable retries.
+
+That a repetition *could* explain the results proves nothing: it explains any stale read of a put.
+So the run must also show the repetition, either in its results or in the state of a node.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import combinations
@@ -13,6 +17,7 @@ from msgspec.structs import replace
 
 from paxos_des.checks.check import Violation
 from paxos_des.checks.linearizability.checker import check_linearizability
+from paxos_des.checks.linearizability.models import Model
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.guard.guard import quiet_nodes
@@ -20,9 +25,12 @@ from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import log_and_index
+from paxos_des.node.values import same_value
 from paxos_des.report.charts.operations_chart import operations_of
+from paxos_des.report.differences import value_at
 from paxos_des.report.explanation.subject import RequestId, Subject
 from paxos_des.report.explanation.watching import judged_us
+from paxos_des.report.snapshots import ABSENT, ValuePath, is_same, is_variable, scalars_in
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.sim.events import SendEvent
@@ -42,20 +50,28 @@ class RepeatedRequest(NamedTuple):
     """Whether the same schedule passes with `client_retries = "off"`."""
 
 
-def repeated_request(story: Story, violation: Violation) -> RepeatedRequest | None:
-    """Return a request on which nodes act twice, if the results that clients have seen up to the
-    violation are linearizable as soon as it may take effect twice: alone, or else with all others
-    of that kind.
+def repeated_request(
+    story: Story, violation: Violation, subject: Subject
+) -> RepeatedRequest | None:
+    """Return a request that has taken effect twice, if the results that clients have seen up to the
+    violation are linearizable as soon as it may do so: alone, or else with all others of that kind.
     """
     scenario = story.run.scenario
     model = make_check_context(scenario).replica
     if violation.check != "linearizability" or model == "none":
         return None
     history = _up_to(operations_of(story.overview.exchanges, scenario), max(violation.evidence))
+    wrong = max(history, key=lambda operation: operation.completed or 0)
+    needs_repetition = _needs_repetition(history, wrong, model)
+    slots = _slots_by_request(story.recorder.calls, subject)
     candidates = []
     for operation in history:
         acting = _acting_on(story, operation.client, operation.sequence)
-        if len(acting) > 1:
+        is_logged_once = len(slots.get(RequestId(operation.client, operation.sequence), ())) == 1
+        if len(acting) > 1 and (
+            (needs_repetition and not is_logged_once)
+            or _changes_result_twice(story, subject, operation, wrong)
+        ):
             candidates.append((acting[0], acting[-1], operation))
     candidates.sort(key=lambda candidate: -candidate[1].number)
     del candidates[_TRIED_MAX:]
@@ -70,6 +86,74 @@ def repeated_request(story: Story, violation: Violation) -> RepeatedRequest | No
             needs_retries = is_retry(story, first, second) and _passes_without_retries(story.run)
             return RepeatedRequest(first, second, len(group) - 1, needs_retries)
     return None
+
+
+def _needs_repetition(history: list[ClientOperation], wrong: ClientOperation, model: Model) -> bool:
+    """Return whether no operations, each taken once and in any order, give the wrong result. That
+    rules out a stale read and a lost write.
+    """
+    optional = [
+        ClientOperation("any", number, one.operation, invoked=0)
+        for number, one in enumerate(history)
+        if one is not wrong
+    ]
+    result = check_linearizability([*optional, wrong], model, steps_max=_SEARCH_STEPS_MAX)
+    return result.verdict == "violated"
+
+
+def _slots_by_request(calls: Sequence[HandlerCall], subject: Subject) -> dict[object, set[object]]:
+    slots: dict[object, set[object]] = {}
+    for call in calls:
+        for event in call.learned:
+            for token in subject.decided_in(event):
+                slots.setdefault(token, set()).add(event.slot)
+    return slots
+
+
+def _changes_result_twice(
+    story: Story, subject: Subject, operation: ClientOperation, wrong: ClientOperation
+) -> bool:
+    """Return whether two steps for an operation change one value of a node, and that node later
+    responds with this value as the `wrong` result.
+    """
+    request = RequestId(operation.client, operation.sequence)
+    # If the operation writes that result, a counter that reaches the same number is no proof.
+    is_written = any(same_value(wrong.result, one) for one in scalars_in(operation.operation))
+    for response in _responses_to(story, wrong):
+        changes = Counter[ValuePath]()
+        for call in (response, *response.earlier()):
+            if request in subject.decided_by(call) | subject.tokens_in(call.message):
+                changes.update(
+                    update.path
+                    for update in call.updates
+                    if not is_written or _is_result(update.new, wrong)
+                )
+        for path in (path for path, count in changes.items() if count > 1):
+            # A process also assigns the parts of a request to its variables, without executing it.
+            is_state = not is_variable(path[0]) or len(path) > 1 or not is_written
+            values = (value_at(state, path) for state in (response.before, response.after))
+            if is_state and any(_is_result(value, wrong) for value in values):
+                return True
+    return False
+
+
+def _responses_to(story: Story, operation: ClientOperation) -> Iterator[HandlerCall]:
+    for call in story.recorder.calls:
+        for sent in call.replies:
+            is_to_it = (sent.to[0], sent.message.sequence) == (operation.client, operation.sequence)
+            if is_to_it and same_value(sent.message.result, operation.result):
+                yield call
+
+
+def _is_result(value: object, operation: ClientOperation) -> bool:
+    if value is ABSENT:  # as after a delete
+        return operation.result is None
+    return is_same(_as_lists(value), _as_lists(operation.result))
+
+
+def _as_lists(value: object) -> object:
+    """Return a value as a trace has it, which does not tell tuples from lists."""
+    return list(map(_as_lists, value)) if isinstance(value, list | tuple) else value
 
 
 def retried_request(
