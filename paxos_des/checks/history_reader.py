@@ -172,7 +172,7 @@ class ClientHistory:
             raise
         if found.result.verdict != "unknown":
             return found
-        message = f"the search for an order of the operations took more than {steps_max:,} tries"
+        message = found.result.message
         if isinstance(model, UserModel) and model.has_keys and not model.is_per_key:
             message += "; if no key affects another, add --per-key to check key by key"
         return HistoryFinding(found.result._replace(message=message))

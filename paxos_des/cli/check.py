@@ -22,10 +22,12 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
     print_violations,
+    reason_rows,
     verdict_rows,
 )
 from paxos_des.cli.files import choices_of, judge_trace, suite_with_code, suite_without_code
 from paxos_des.cluster.trace_reader import read_known_entries, read_trace
+from paxos_des.cluster.untested import why_undecided
 from paxos_des.errors import InputError
 from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
 from paxos_des.report.run_overview import Overview
@@ -119,6 +121,10 @@ def _check_trace(
         for one in suite.violations
     ]
     reasons = suite.reasons(verdicts)
+    reason = f"only the code of {header.protocol} can check {', '.join(lacking) or 'its model'}"
+    if not may_violate:
+        reason = why_undecided(scenario, header.checks, verdicts, reasons)
+    why_unknown = (suite.gap or reason) if verdict == "unknown" else None
     chart = _chart(trace, violations, scenario, svg)
     if as_json:
         print_json(
@@ -129,7 +135,9 @@ def _check_trace(
                 "digest": digest,
                 "verdict": verdict,
                 "verdicts": verdicts,
+                "reason": why_unknown,
                 "reasons": reasons,
+                "cut_short": suite.cut_short,
                 "violations": violations,
                 "gap": suite.gap,
                 "entries": count,
@@ -141,7 +149,7 @@ def _check_trace(
     if suite.gap is not None:
         rows.insert(1, ("ended", suite.gap))
     else:
-        rows[-1:-1] = (("", f"{check}: {reason}") for check, reason in reasons.items())
+        rows[-1:-1] = reason_rows(reasons, None if may_violate else why_unknown)
     if suite.votes.slots:
         rows.insert(1, ("chosen", pluralize(suite.votes.commands.count, "command")))
     print_text(f"{trace}: {scenario.name}, {choices_of(header)}: {verdict}", "")

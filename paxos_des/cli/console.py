@@ -199,6 +199,17 @@ def verdict_rows(verdicts: Mapping[str, Verdict]) -> list[Row]:
     return [(verdict, ", ".join(names)) for verdict, names in by_verdict.items() if names]
 
 
+def reason_rows(reasons: Mapping[str, str], overall: str | None) -> list[Row]:
+    """Return a row for each reason for "unknown", or else for the `overall` one."""
+    checks: dict[str, list[str]] = {}
+    for check, reason in reasons.items():
+        checks.setdefault(reason, []).append(check)
+    texts = [f"{', '.join(names)}: {reason}" for reason, names in checks.items()]
+    if len(checks) == 1 < len(reasons):  # the row `unknown` lists them all
+        texts = [f"unknown because {reason}" for reason in checks]
+    return [("", text) for text in texts or filter(None, [overall])]
+
+
 def caveat_rows(
     no_contact: str | None, tolerated: Mapping[str, int], logged: Mapping[str, int]
 ) -> Iterator[Row]:

@@ -7,8 +7,10 @@ from itertools import permutations, starmap
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import group_of
 from paxos_des.node.runtime.messages import Reply, Request
+from paxos_des.node.runtime.roster import Roster
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.sim.scheduler import ScheduledEnvironment
 
 NO_CONTACT = "no node ever reached another"
@@ -26,15 +28,25 @@ def why_no_contact(cluster: Cluster) -> str | None:
         return f"{NO_CONTACT}: {cause}"
     if has_sent:
         return None
-    advice = ". If one node is enough, set nodes=1" if len(protocol.kinds) == 1 else ""
-    return f"{NO_CONTACT}: none has sent anything to another{advice}"
+    finding = f"{NO_CONTACT}: none has sent anything to another"
+    if _has_pending_timer(cluster):
+        return f"{finding}, and a timer is still pending"
+    works_alone = roster.first_learned_us is not None or roster.first_reply_us is not None
+    if works_alone and len(protocol.kinds) == 1:
+        return f"{finding}. If one node is enough, set nodes=1"
+    return finding
 
 
-def why_clients_are_missing(cluster: Cluster, wanted: Scenario) -> str | None:
-    """Return a sentence if a process waits for requests, although its code did not show that. The
-    user's own scenario tells whether they `wanted` a run without clients.
+def _has_pending_timer(cluster: Cluster) -> bool:
+    events = filter(None, map(event_of_call, cluster.env.calls()))
+    return any(one.kind == "timer" and one.node in cluster.roster.names for one in events)
+
+
+def why_clients_are_missing(roster: Roster, scenario: Scenario, wanted: Scenario) -> str | None:
+    """Return a sentence if a process has waited for something that a request would satisfy, in a
+    run without requests. The user's own scenario tells whether they `wanted` such a run.
     """
-    waiting, scenario = cluster.roster.awaiting_requests, cluster.scenario
+    waiting = roster.awaiting_requests or roster.awaiting_anything
     if not waiting or scenario.total_requests or scenario.clients_ask != "auto":
         return None
     if scenario.definition.contacts(scenario.rules).serving:
@@ -43,9 +55,12 @@ def why_clients_are_missing(cluster: Cluster, wanted: Scenario) -> str | None:
     if "requests" in given or ("clients" in given and not wanted.clients):
         return None
     groups = ",".join(sorted(set(map(group_of, waiting))))
+    finding = f"{max(waiting)} waits for a Request"
+    if not roster.awaiting_requests:
+        finding = "a receive() without types also takes a Request"
     return (
-        f"{max(waiting)} waits for a Request, but no client sends one (set clients_ask={groups}, "
-        "or requests=0 to test without clients)"
+        f"{finding}, but no client sends one (set clients_ask={groups}, or requests=0 to test "
+        "without clients)"
     )
 
 

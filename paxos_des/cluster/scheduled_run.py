@@ -224,6 +224,7 @@ def run_scheduled(
         no_contact=simulation.no_contact, tolerated=exceptions.tolerated, logged=exceptions.logged,
         warnings=tuple(simulation.warnings.values()),
         ignored_attributes=simulation.warnings.get(IGNORED_ATTRIBUTES),
+        missing_clients=suite.missing_clients,
         situations=situations.at_end(is_progress_judged=False),
         sent=simulation.cluster.network.sent_by_type,
     )  # fmt: skip

@@ -105,7 +105,7 @@ class Simulation:
         self.suite = make_check_suite(scenario, current_checks(scenario, checks), trace)
         self.cluster = Cluster(scenario, choices, trace, env)
         self.scenario, self.env = self.cluster.scenario, self.cluster.env
-        self.suite.stop_on_violation(self.env.stop, stop_at)
+        self.suite.stop_on_violation(self.env.stop, stop_at, partial(getattr, self.env, "now"))
         self._stop_at = stop_at
         self._finalizers: AbstractContextManager[None] | None = None  # of its `with` block
         self._has_ended = False  # the block has
@@ -259,8 +259,7 @@ class Simulation:
         for check in self.suite.checks if self._guard is not None else ():
             if isinstance(check, SomethingChosen) and check.verdict == "unknown":
                 check.activity = describe_activity(self.cluster)
-        if (why := why_clients_are_missing(self.cluster, self.scenario)) and self._is_whole:
-            self.suite.note_gap(why)
+        self._look_for_missing_clients()
         if (watch := WATCH.get()) is not None and watch.open:
             watch.look(self.cluster, is_whole=self._is_whole)
         if self._guard is not None and self._guard.calls.found:
@@ -269,6 +268,15 @@ class Simulation:
             self._look_at_nodes()
         if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
             self.no_contact = why
+
+    def _look_for_missing_clients(self) -> None:
+        """Keep a run from being "ok" if a process could have received requests, but got none."""
+        roster, scenario = self.cluster.roster, self.scenario
+        if (why := why_clients_are_missing(roster, scenario, scenario)) and self._is_whole:
+            if roster.awaiting_requests:
+                self.suite.note_gap(why)
+            else:
+                self.suite.note_missing_clients(why)
 
     def _look_at_nodes(self) -> None:
         if (found := node_warnings(self.cluster)) and (self._is_whole or self._is_stalled):

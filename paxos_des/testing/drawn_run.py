@@ -46,6 +46,9 @@ class DrawnRun(Run):
                 return super().__getattribute__(name)
         return super().__getattribute__(name)
 
+    def _warn_if_cut_short(self, subject: str, check: str) -> None:
+        """Say nothing: `runs` goes on after most violations, and reports the others itself."""
+
     def _simulate(self, *given: Any, **options: Any) -> Any:  # noqa: ANN401 - as in `Run`
         with untimed():
             return super()._simulate(*given, **options)

@@ -11,12 +11,14 @@ from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.simulation import Simulation
+from paxos_des.cluster.untested import warn_of_cut_history
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.node.runtime.logs import Logs, logs_of
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.protocol.history import Histories, hashable, hashable_logs
 from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.scenario.topology import require_known
 from paxos_des.sim.choices import Choice, ChoiceSource
@@ -34,6 +36,8 @@ class LiveCluster:
     After a violation, the cluster stops and calls do nothing. Without a seed, all choices take
     their defaults. `checks` works as in `simulate`.
     """
+
+    _is_watched = False  # a state machine reports its violations
 
     @untimed()
     def __init__(
@@ -73,18 +77,26 @@ class LiveCluster:
     def leader_histories(self) -> dict[NodeId, tuple[Value, ...]]:
         """The requests that each leader has learned, from slot 0 to its first gap (so empty if your
         log starts at 1). Crashes and snapshots remove nothing. For Paxos, no-ops and duplicates are
-        omitted.
+        omitted. As in `Run`, groups that have learned nothing are not listed.
         """
+        self._warn_if_stopped("leader_histories")
         histories, hooks = {}, property_hooks_of(self.scenario.definition)
         for name, learned in self._learned.items():
             values = [learned[slot] for slot in takewhile(learned.__contains__, count())]
-            histories[name] = tuple(hooks.effective_values(values))
-        return histories
+            histories[name] = tuple(map(hashable, hooks.effective_values(values)))
+        return Histories(histories, filter(self._learned.get, histories))
 
     @property
     def logs(self) -> Logs:
         """Values learned in named logs: see `Run.logs`."""
-        return logs_of(self._learned, self.scenario.leader_names)
+        self._warn_if_stopped("logs")
+        return hashable_logs(logs_of(self._learned, self.scenario.leader_names))
+
+    def _warn_if_stopped(self, subject: str) -> None:
+        checks = [violation.check for violation in self.violations]
+        if checks and "agreement" not in checks and not self._is_watched:
+            why = f"the violation of {checks[0]!r} stopped the cluster"
+            warn_of_cut_history(subject, why, stacklevel=3)
 
     @property
     def violations(self) -> tuple[Violation, ...]:

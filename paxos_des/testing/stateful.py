@@ -102,6 +102,7 @@ class ClusterMachine(RuleBasedStateMachine):
         scenario = self.scenario.replace(**changes or {})
         current_tally().watch_methods(scenario)
         self.cluster = LiveCluster(scenario, seed=self.seed, checks=self.selected_checks)
+        self.cluster._is_watched = True
 
     @rule(ms=st.sampled_from(_TIMES_MS))
     def advance(self, ms: int) -> None:
@@ -140,8 +141,11 @@ class ClusterMachine(RuleBasedStateMachine):
         if violations := self.cluster.judge():
             assert_safe(self.cluster.to_run())
             current_tally().add_ignored(violations[0])  # it is one of progress
-        if why := why_clients_are_missing(self.cluster.cluster, self.scenario):
-            raise NotSimulatedError(why)
+        roster, scenario = self.cluster.cluster.roster, self.cluster.cluster.scenario
+        if why := why_clients_are_missing(roster, scenario, self.scenario):
+            if roster.awaiting_requests:
+                raise NotSimulatedError(why)
+            current_tally().missing_clients = why
         has_learned = any(self.cluster._learned.values())
         verdicts = self.cluster._suite.verdicts
         reached = self.cluster.cluster.roster.reached

@@ -295,8 +295,7 @@ def _on_pass(run: DrawnRun, tally: Tally) -> None:
     tally.idle.watches.append(run._watch)
     tally.compares_histories |= bool(run._used & _HISTORIES)
     if "leader_histories" in run._used and "logs" not in run._used:
-        with unwatched(run):
-            tally.misses_logs |= bool(run.logs)
+        tally.misses_logs |= bool(run._logs)
     if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked":
         tally.has_other_results |= run.verdicts.get("something-chosen") != "unknown"
     if run._used & _VIOLATIONS:

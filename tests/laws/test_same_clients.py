@@ -184,8 +184,9 @@ def test_clients_contact_the_same_groups_in_every_style(front, back, asked):
 
         run = simulate(CALM, protocol=protocol, seed=0)
 
-        assert (run.scenario.groups_asked, run.verdict) == (asked, "ok")
+        assert (run.scenario.groups_asked, run.verdict) == (asked, "ok" if asked else "unknown")
         assert run.stats.answered == (6 if asked else 0)
+        assert asked or simulate(run.scenario, requests=0).ok
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")

@@ -242,7 +242,9 @@ def test_a_program_with_state_outside_its_nodes_gives_the_result_of_a_release(re
     # The first run of a class in 72a71c61 had further runs before it, which were counted too.
     compared = slice(1, None, 2) if release == "72a71c61" else slice(None)
     for case, before, now in list(zip(cases, old, new, strict=True))[compared]:
-        assert now == before, case["name"]
+        # Its `receive()` would take requests, so a run without clients is no longer "ok".
+        corrected = {"verdict": "unknown"} if case["name"] == "Gossips" else {}
+        assert now == before | corrected, case["name"]
 
 
 @pytest.mark.parametrize("release", ["f271d9bb", "72a71c61"])

@@ -71,7 +71,7 @@ def test_a_comparison_of_the_user_fails_although_another_check_fails_first():
 def test_a_run_goes_on_until_a_check_of_stop_at_is_violated():
     short, long = (simulate(BROKEN, seed=0, stop_at=one) for one in (None, ["agreement"]))
 
-    assert (short.verdicts["agreement"], long.verdicts["agreement"]) == ("ok", "violated")
+    assert (short.verdicts["agreement"], long.verdicts["agreement"]) == ("unknown", "violated")
     assert long.first_violation == short.first_violation
     assert eval(repr(long)).digest == long.digest  # noqa: S307 - our own code
     with pytest.raises(InputError, match="did you mean 'agreement'"):

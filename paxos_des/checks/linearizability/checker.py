@@ -51,7 +51,7 @@ class LinearizabilityResult(NamedTuple):
     counterexample: tuple[int, ...] = ()
     """If violated, the indices of operations whose results contradict each other."""
     message: str = ""
-    """The counterexample as a sentence."""
+    """The counterexample as a sentence, or why the verdict is `unknown`."""
     steps: int = 0
 
 
@@ -114,7 +114,8 @@ def check_objects(
         earliest = accumulate((own[one].invoked for one in found.order), max)
         moments.update(zip((indices[one] for one in found.order), earliest, strict=True))
     if is_unknown:
-        return HistoryFinding(LinearizabilityResult("unknown", steps=steps))
+        message = f"the search for an order of the operations took more than {steps_max:,} tries"
+        return HistoryFinding(LinearizabilityResult("unknown", message=message, steps=steps))
     order = sorted(moments, key=moments.__getitem__)
     return HistoryFinding(LinearizabilityResult("ok", steps=steps), order)
 

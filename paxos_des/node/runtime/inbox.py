@@ -102,9 +102,11 @@ class Inbox:
         return None
 
     def note_wanted(self, wanted: Receive) -> None:
-        """Check the arguments of a `receive`, and record whether it asks for requests."""
+        """Check the arguments of a `receive`, and record whether it takes requests."""
         try:
-            if isinstance(_REQUEST, wanted.types) and not isinstance((), wanted.types):
+            if not wanted.types or isinstance(object(), wanted.types):
+                self._roster.awaiting_anything.add(self._node.name)
+            elif isinstance(_REQUEST, wanted.types) and not isinstance((), wanted.types):
                 self._roster.awaiting_requests.add(self._node.name)
         except TypeError:
             refuse_argument("receive", "classes of messages", wanted.types)

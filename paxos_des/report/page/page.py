@@ -431,7 +431,7 @@ def _learned(story: Story) -> Text:
     """Return what all have learned in the slot that is shown, if they have learned the same."""
     slot = story.focus
     found: list[object] = []
-    for history in story.run.leader_histories.values():
+    for history in story.run._histories.values():
         value = history[slot] if type(slot) is int and 0 <= slot < len(history) else None
         if value not in (None, FORGOTTEN, *found):
             found.append(value)

@@ -5,18 +5,20 @@ hex, of cᵢ as text followed by the compact JSON of the value in slot i. So equ
 lengths mean equal histories.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import cached_property
 from hashlib import sha256
-from typing import Any, Literal, Self, cast
+from typing import Any, Literal, Self, TypeVar, cast
 
 import msgspec
 
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.commands import Slot, Value
+from paxos_des.node.runtime.logs import Logs
 from paxos_des.node.values import same_value, value_key
 from paxos_des.support.first_release import old_attributes
 
+_History = TypeVar("_History")
 EMPTY_HISTORY_HASH = "0" * 64
 _encode = msgspec.json.Encoder(order="deterministic").encode
 
@@ -51,6 +53,10 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
         history = super().__new__(cls, (*truncated, *map(learned.get, range(start, end))))
         history.forgotten = forgotten
         return history
+
+    def with_hashable_values(self) -> Self:
+        learned, forgotten = self.__getnewargs__()
+        return type(self)({slot: hashable(one) for slot, one in learned.items()}, forgotten)
 
     def __getnewargs__(self) -> tuple[Any, ...]:
         """Return the arguments for a copy or a pickle."""
@@ -90,6 +96,48 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
     def _content(self) -> tuple[int, str, bytes]:
         """What is compared. It does not depend on how much is truncated."""
         return self.length, self.hash, value_key(self[self.length :])
+
+
+class _HashableDict(dict[Any, Any]):
+    def __hash__(self) -> int:  # type: ignore[override]
+        return hash(frozenset(self.items()))
+
+
+class _HashableList(list[Any]):
+    def __hash__(self) -> int:  # type: ignore[override]
+        return hash(tuple(self))
+
+
+def hashable(value: Any) -> Any:  # noqa: ANN401 - data of any protocol
+    """Return a copy of a recorded value that equals it, and can be put in a set."""
+    if type(value) is dict:
+        return _HashableDict(zip(value, map(hashable, value.values()), strict=True))
+    return _HashableList(map(hashable, value)) if type(value) is list else value
+
+
+def hashable_logs(logs: Logs) -> Logs:
+    copies: Logs = {log: {} for log in logs}
+    for log, learned in logs.items():
+        for name, values in learned.items():
+            copies[log][name] = {index: hashable(value) for index, value in values.items()}
+    return copies
+
+
+class Histories(dict[NodeId, _History]):
+    """Histories by node. If only some groups have learned anything, the others, such as acceptors,
+    are not listed, but their nodes can still be looked up.
+    """
+
+    def __init__(self, histories: Mapping[NodeId, _History], learners: Iterable[NodeId]) -> None:
+        groups = set(map(group_of, learners)) or set(map(group_of, histories))
+        super().__init__({name: one for name, one in histories.items() if group_of(name) in groups})
+        self._all = histories
+
+    def __missing__(self, name: NodeId) -> _History:
+        return self._all[name]
+
+    def get(self, name: NodeId, default: Any = None, /) -> Any:  # noqa: ANN401 - as for a dict
+        return super().get(name, self._all.get(name, default))
 
 
 def first_disagreement(

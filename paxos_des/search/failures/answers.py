@@ -83,15 +83,15 @@ def _unanswered(
         return []
     calm = calm_runs(failure, others)
     first = next(calm)
-    asked = {_kind_of(one.operation) for one in first.client_history} | {_MOST}
+    asked = {_kind_of(one.operation) for one in first._client_history} | {_MOST}
     missing = {one for one in asked if one not in excused}
     for run in chain((first,), calm):
         # With `learned`, a scenario asks for values to be learned, and not for answers.
         if run.first_violation or (run.finished and run.scenario.stop_when == "learned"):
             return []
-        answered = [one for one in run.client_history if one.type == "ok"]
+        answered = [one for one in run._client_history if one.type == "ok"]
         missing -= {_kind_of(one.operation) for one in answered} - {_MOST}
-        if 2 * len(answered) >= (run.scenario.requests or len(run.client_history)):
+        if 2 * len(answered) >= (run.scenario.requests or len(run._client_history)):
             missing.discard(_MOST)
         if not missing:
             break
@@ -141,7 +141,7 @@ def _answers_after_restart(failure: Failure, others: OtherBugs | None) -> bool:
         run = failure.simulate(variant, (), seed=seed, checks=checks, record="nothing")
         if others:
             others.note(run, failure.original or failure)
-        history = run.client_history
+        history = run._client_history
         if run.first_violation or any(it.type == "ok" and it.at_us > REQUEST_US for it in history):
             return True
     return False

@@ -129,7 +129,7 @@ def is_waiting(run: Run) -> bool:
     """Return whether a run has ended unfinished, or clients have given up their last requests."""
     if run.scenario.client_retries == "on" or not run.finished:
         return not run.finished
-    ends = [one.type for one in run.client_history if one.type != "invoke"]
+    ends = [one.type for one in run._client_history if one.type != "invoke"]
     return "ok" not in ends[len(ends) * 2 // 3 :]
 
 

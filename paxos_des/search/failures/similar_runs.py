@@ -176,7 +176,7 @@ def _is_left_early(run: Run, failure: Failure) -> bool:
     """
     left_us = _first_leave_us(failure)
     return left_us < _first_leave_us(failure.original or failure) and not any(
-        one.type == "ok" and one.at_us <= left_us for one in run.client_history
+        one.type == "ok" and one.at_us <= left_us for one in run._client_history
     )
 
 

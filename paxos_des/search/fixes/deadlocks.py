@@ -321,7 +321,7 @@ def _repeat(suspect: SeededRun, *, may_wait_for_nodes: bool) -> tuple[Outcome, i
                 extend=limit_trace,
             )  # fmt: skip
             verdict, events = require_simulated(run).verdicts["liveness"], run.stats.events
-            answers_us = [one.at_us for one in run.client_history if one.type == "ok"]
+            answers_us = [one.at_us for one in run._client_history if one.type == "ok"]
             since_us = max(answers_us, default=0)
             if verdict == "ok" or (since_us > from_us and scenario.client_retries == "off"):
                 return "goes on", events

@@ -132,7 +132,8 @@ def test_in_other_scenarios_a_mutant_runs_or_is_refused() -> None:
         for name in MUTANTS:
             with suppress(ScenarioError):  # it has no bug without a state machine
                 run = simulate(scenario.replace(protocol=name), seed=0, record="nothing")
-                assert run.verdicts["no-exceptions"] == "ok", (preset, name)
+                assert run.verdicts["no-exceptions"] != "violated", (preset, name)
+                assert run.gap is None, (preset, name)
 
 
 def test_the_correct_protocol_passes_with_other_seeds() -> None:

@@ -33,7 +33,7 @@ class Idiom(Node):
 def explored(tmp_path):
     def run(body, template=NODE):
         (file := tmp_path / "idiom.py").write_text(template.format(indent(body, " " * 8)))
-        return explore(Scenario(protocol=f"{file}:Idiom", nodes=2), timeouts=2)
+        return explore(Scenario(protocol=f"{file}:Idiom", nodes=2, requests=0), timeouts=2)
 
     return run
 
