@@ -1,9 +1,7 @@
 """`paxos-des explore`: try every schedule of a small scope."""
 
-import os
 import sys
 from collections.abc import Sequence
-from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -17,9 +15,8 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import page_beside, save_with_test, scenario_of
 from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.errors import InputError
 from paxos_des.search.exploring import explore as search
-from paxos_des.search.failures import Failure
+from paxos_des.search.failures.free_files import save_in_free_file
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.shrinking.shrink import shrink, signature
 
@@ -43,23 +40,6 @@ class _StateCount:
         self._line.tell_every(TELL_EVERY_S, text)
 
 
-def _free_file(failure: Failure, folder: Path) -> Path:
-    """Return a file that holds no other failure."""
-    for number in count(1):
-        file = folder / f"{signature(failure)}{f'-{number}' if number > 1 else ''}.json"
-        if not os.path.lexists(file) or _holds(file, failure):
-            break
-    return file
-
-
-def _holds(file: Path, failure: Failure) -> bool:
-    try:
-        saved = Failure.load(file)
-    except InputError:
-        return False
-    return (saved.digest, saved.check, saved.is_edited) == (failure.digest, failure.check, False)
-
-
 @quiet_nodes(keeps_breakpoints=True)
 def explore(
     *,
@@ -79,8 +59,7 @@ def explore(
     file = None
     if out is not None and found.failure is not None:
         failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
-        file = _free_file(failure, out)
-        save_with_test(failure, file)
+        file = save_in_free_file(failure, out / f"{signature(failure)}.json", save_with_test)
     if as_json:
         if file is not None:
             page_beside(failure, file)

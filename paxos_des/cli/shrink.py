@@ -2,6 +2,7 @@
 
 import sys
 import time
+from contextlib import closing, suppress
 from dataclasses import replace
 from math import inf
 from pathlib import Path
@@ -18,12 +19,16 @@ from paxos_des.cli.console import (
     progress,
 )
 from paxos_des.cli.files import load_failure, page_beside, print_late_page, save_with_test
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.errors import printable
 from paxos_des.report.failure_text import replay_rows, summary_of_file
 from paxos_des.report.scenario_text import besides_overrides
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import with_protocol_name
+from paxos_des.search.failures.free_files import unused_file
+from paxos_des.search.failures.fresh_process import FreshProcess
+from paxos_des.search.failures.reproducibility import NOT_ELSEWHERE, replays_in
 from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.failures.similar_runs import as_searched, with_current_code
@@ -67,7 +72,7 @@ def shrink(
             return _not_shrunk(file, _TOO_LATE, "Nothing was saved.", as_json=as_json)
         if out is None:  # the failures of mutants belong to the package: write beside them
             name = failure.check if is_token(file) else file.name
-            out = file if _is_saved(file) else Path(f"{name}.json")
+            out = file if _is_saved(file) else unused_file(Path(f"{name}.json"))
         with reject_os_errors(f"{short_path(out)}: cannot write file"):
             out.parent.mkdir(parents=True, exist_ok=True)
         with progress("runs", TELL_EVERY_S) as line:
@@ -75,7 +80,23 @@ def shrink(
             shrunk = shrink_failure(
                 current, deadline_s=deadline_s, on_progress=draft.save, on_run=draft.show
             )
+            if _needs_kept_state(shrunk, current):
+                line.tell(NOT_ELSEWHERE)
+                shrunk = replace(shrunk, failure=current, is_minimal=False)
         return _save_and_print(shrunk, file, out, has_limit=seconds < inf, as_json=as_json)
+
+
+def _needs_kept_state(shrunk: Shrunk, given: Failure) -> bool:
+    """Return whether a result fails only with state that the runs of shrinking have left behind.
+    Starting a process is slow, so that is suspected only if the given run has changed meanwhile.
+    """
+    if shrunk.was_interrupted or given.violation.runaway or not given.scenario.has_user_code:
+        return False
+    with suppress(TimeIsUp), quiet_nodes():
+        if given.replay().digest != given.digest:
+            with closing(FreshProcess(given.scenario.protocol)) as process:
+                return not replays_in(process, shrunk.failure)
+    return False
 
 
 def _save_and_print(

@@ -14,7 +14,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from paxos_des.errors import InputError, raise_if_from_outside
-from paxos_des.support.files import reject_os_errors, short_path, write_bytes, write_text
+from paxos_des.search.failures.free_files import write_in_free_file
+from paxos_des.support.files import reject_os_errors, short_path, write_bytes
 from paxos_des.sweep.client_downtime import (
     UNOBSERVED,
 )
@@ -64,8 +65,8 @@ class ResultStore:
         for row in rows:
             if self._folder is not None and row["failure"] is not None:
                 name = f"{row['violation']}-{key[:8]}-{row['seed']}.json"
-                write_text(self._folder / FAILURES / name, row["failure"])
-                row["failure"] = name
+                file = write_in_free_file(row["failure"], self._folder / FAILURES / name)
+                row["failure"] = file.name
         # Arrow takes the columns of the first row, which lacks some if its run has a violation.
         columns = dict.fromkeys(column for row in rows for column in row)
         metadata = {_NUMERIC: json.dumps(numeric_metrics)}

@@ -11,6 +11,7 @@ from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.free_files import save_in_free_file
 from paxos_des.support.files import write_text
 from paxos_des.support.first_release import old_attributes
 from paxos_des.testing.engine import is_trial, untimed
@@ -102,5 +103,4 @@ def unwatched(run: Run) -> Iterator[None]:
 def save_failure(failure: Failure) -> Path:
     found = failure.original or failure  # several runs may shrink to the same one
     file = failure_folder() / f"{failure.check}-{found.digest[:10]}.json"
-    failure.save(file)
-    return file
+    return save_in_free_file(failure, file)

@@ -18,12 +18,14 @@ from paxos_des.errors import InputError, short_repr
 from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.user_code import homes_of
+from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.sim.describe import format_duration
 
 HASH_SEEDS = (0, 39, 1, 2, 3, 4, 5, 6)
 """The first two order pairs of node names differently. Any other set of two strings has the same
 order under all eight with a probability of 1 in 128."""
+NOT_ELSEWHERE = "the shrunk run passes in a new process, so the run before shrinking is kept"
 _VALUE_MAX = 80
 """Characters of a value that are shown."""
 _KEPT_STATE = "state that a module or a class keeps from one run to the next"
@@ -57,6 +59,20 @@ def why_not_reproducible(request: RunRequest, process: FreshProcess) -> str | No
         return None
     repeated = process.repeat(request)
     return None if repeated is None or repeated.digest == request.run().digest else explain(request)
+
+
+def replays_in(process: FreshProcess, failure: Failure) -> bool:
+    """Return False if another process runs a failure without its violation. The failure may then
+    need state that earlier runs have left in this one.
+    """
+    if failure.violation.runaway or not failure.scenario.has_user_code:
+        return True
+    request = RunRequest.of(failure.scenario, schedule=failure.schedule, checks=(failure.check,))
+    if (repeated := process.repeat(request)) is None:
+        return True
+    if repeated.digest != failure.digest:
+        process.close()  # it may have kept state too, so the next request starts a new one
+    return repeated.check == failure.check
 
 
 def explain(request: RunRequest) -> str:

@@ -63,8 +63,8 @@ LONGER_FACTOR, LONGER_EVENTS = 4, 2_000
 SPARE_RUNS = CONTINUATIONS + 3
 """Long runs that it takes to confirm a failure of progress: the run itself, its continuations, one
 without faults, and one of the correct protocol."""
-RESULT_RUNS = 2
-"""The result is made by a run with a digest, which takes as long as so many others."""
+RESULT_RUNS = 3
+"""The result takes a run with a digest, which is as slow as two others, and a replay."""
 SPARE_SHARE = 0.25
 """At most this part of a `time_limit` is kept for the spare runs, and for the result. Their time is
 estimated from the first run, and with fewer overrides they are faster."""
@@ -326,14 +326,10 @@ class Oracle:
         """Return whether a run that follows a script has the bug."""
         return self._try(scenario, run.choices, self._events_max, run) is not None
 
-    def to_failure(self, failing: FailingSchedule) -> Failure:
-        """Repeat a failing schedule with a digest. It is a FailureError if it then passes."""
-        check = self.failure.check
-        failure = Failure.of(failing.scenario, failing.schedule, check, self.failure.found)
-        if failure is None:
-            message = f"cannot shrink: {check} is violated in one run, and not in the next"
-            raise FailureError(message)
-        return failure
+    def to_failure(self, failing: FailingSchedule) -> Failure | None:
+        """Return the failure of a schedule; None if it does not replay."""
+        given = self.failure
+        return Failure.of(failing.scenario, failing.schedule, given.check, given.found)
 
     def core_of(self, failure: Failure, events_max: float) -> Core:
         """Search for a causal core with the rest of the budget, up to so many events."""

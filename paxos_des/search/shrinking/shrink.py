@@ -17,6 +17,8 @@ reason, so the result keeps its `original`.
 
 The last passes are repeated until none helps. Then no override can be removed, and none of the
 simpler overrides and smaller scenarios that are tried violates the check: see `misses`.
+
+If the best result does not replay from its saved form, the result is the last one that does.
 """
 
 from collections.abc import Callable, Iterable
@@ -35,7 +37,6 @@ from paxos_des.checks.check import NoErrors
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
-from paxos_des.errors import FailureError
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.failures.answers import with_unanswered_noted
@@ -146,10 +147,7 @@ def shrink(
             if not is_limited:  # the core may take long
                 teller.tell()
             if not is_limited or oracle.best.events <= COSTLY:
-                events = NAMING_CORE_EVENTS if is_named_when_shrunk(failure) else CORE_EVENTS
-                core = oracle.core_of(
-                    oracle.to_failure(oracle.best), events if is_limited else CORE_EVENTS_MAX
-                )
+                core = _core(oracle, is_limited=is_limited)
         is_minimal = not oracle.is_exhausted
     except (BudgetExhaustedError, TimeIsUp):
         pass
@@ -157,14 +155,12 @@ def shrink(
         was_interrupted = True
     try:
         with recognising_loops("same run"), time_limit(last_s - monotonic()):
-            small = _result(oracle, is_finished=is_minimal)
-        small = replace(small, core=tuple(event.to_dict() for event in core) or None)
+            if small := _result(oracle, oracle.best, is_finished=is_minimal):
+                small = replace(small, core=tuple(event.to_dict() for event in core) or None)
+            else:
+                small, is_minimal = _earlier_result(oracle), False
     except TimeIsUp:
         small, is_minimal = teller.told, False
-    except FailureError:
-        if not guesses:
-            raise
-        small, is_minimal = failure, False  # in the smaller run, the loop is slow but finite
     if not (was_interrupted or guesses or small.check == "liveness"):
         with suppress(TimeIsUp), time_limit(last_s - monotonic()):
             small = _with_notes_for_replay(small, deadline_s)
@@ -188,9 +184,28 @@ def _with_notes_for_replay(failure: Failure, deadline_s: float) -> Failure:
     return failure
 
 
-def _result(oracle: Oracle, *, is_finished: bool) -> Failure:
-    """Return the best result so far, with its `original`."""
-    failure, small = oracle.failure, oracle.to_failure(oracle.best)
+def _core(oracle: Oracle, *, is_limited: bool) -> Core:
+    if (best := oracle.to_failure(oracle.best)) is None:
+        return Core()
+    events = NAMING_CORE_EVENTS if is_named_when_shrunk(oracle.failure) else CORE_EVENTS
+    return oracle.core_of(best, events if is_limited else CORE_EVENTS_MAX)
+
+
+def _earlier_result(oracle: Oracle) -> Failure:
+    """Return the smallest of the earlier results that replays, or else the given failure."""
+    if oracle.failure.violation.runaway:  # in smaller runs, the loop is slow but finite
+        return oracle.failure
+    for failing in reversed(oracle.history):
+        if failing is not oracle.best and (small := _result(oracle, failing, is_finished=False)):
+            return small
+    return oracle.failure
+
+
+def _result(oracle: Oracle, failing: FailingSchedule, *, is_finished: bool) -> Failure | None:
+    """Return the failure of a schedule, with its `original`; None if it does not replay."""
+    failure, small = oracle.failure, oracle.to_failure(failing)
+    if small is None:
+        return None
     if is_finished and not failure.violation.runaway:
         small = _with_faults_in_order(small)
     is_same = (small.scenario, small.schedule) == (failure.scenario, failure.schedule)
@@ -237,8 +252,10 @@ class _ProgressTeller:
         if self._on_progress is None:
             return
         began_s = process_time()
-        self.told, self._told_best = _result(self._oracle, is_finished=False), self._oracle.best
-        self._on_progress(self.told)
+        self._told_best = self._oracle.best
+        if small := _result(self._oracle, self._told_best, is_finished=False):
+            self.told = small
+            self._on_progress(small)
         spent_s = process_time() - began_s  # to save a huge failure takes seconds
         self._due_s = process_time() + max(UNTOLD_S, 10 * spent_s)
 
