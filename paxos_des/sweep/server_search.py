@@ -27,7 +27,7 @@ from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
 from paxos_des.cluster.workload import ANY_CONTACT, could_retry_early, retries_early
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import ScriptedRequest
 from paxos_des.node.runtime.commands import Command, Operation
@@ -156,11 +156,13 @@ class _Prober:
                 client.submit_scripted(ScriptedRequest((operation,), node))
 
     def _choose_operations(self) -> None:
-        with suppress(Exception):  # in the measured run, the user's function is a violation
+        try:
             for sequence in range(min(self._requests, OPERATIONS_SEEN)):
                 operation = self.client.operation_of(sequence)
                 reads = is_read(Command(self.client.name, sequence, operation))
                 self._operations.setdefault(reads, operation)
+        except Exception as error:  # noqa: BLE001 - it is a violation if the measured run gets so far
+            raise_if_from_outside(error)
 
     def note_request(self, sequence: int, node: NodeId) -> None:
         self._asked[sequence] = node
