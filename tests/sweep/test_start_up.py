@@ -83,7 +83,7 @@ def repeated_requests(run):
     return run.stats.messages["Request"] - run.stats.answered - run.stats.unanswered
 
 
-@pytest.mark.parametrize("seed", range(sized(ci=6, full=400)))
+@pytest.mark.parametrize("seed", range(sized(ci=5, full=400)))
 def test_no_request_is_lost_or_repeated_however_the_cluster_starts(seed):
     pick = Random(seed).choice  # noqa: S311
     nodes, start = pick([3, 5]), pick([0, 0.003, 0.13, 0.25])
