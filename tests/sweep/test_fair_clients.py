@@ -462,6 +462,7 @@ class Lottery(Node):
 def test_intervals_allow_for_a_fault_that_misses_the_leader(fault):
     keys = {"faults": [{"at": "200ms", **fault}], "drop": 0.03, "horizon": "500ms"}
     keys["links"] = [{"from": "node-*", "to": "node-*", "drop": 0}]
+    keys["client_routing"] = "sticky"  # a search for servers would double the simulations
     table = sweep(
         {},
         protocol=Lottery,
