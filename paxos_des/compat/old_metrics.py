@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from functools import lru_cache, partial
 from math import nan
-from statistics import fmean
 
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.cluster.cluster import Cluster
@@ -13,6 +12,7 @@ from paxos_des.compat.notices import notify
 from paxos_des.compat.old_plans import Measure, Plan
 from paxos_des.node.runtime.events import CompleteEvent, InvokeEvent
 from paxos_des.scenario.parse import reject
+from paxos_des.support.averages import fmean
 
 _PER_MILLE = {"p50": 500, "p90": 900, "p99": 990, "p999": 999}
 _OF_REQUESTS = {

@@ -6,13 +6,17 @@ run, and reading the code again takes longer than a run.
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from operator import getitem, is_
+from inspect import unwrap
+from operator import attrgetter, is_
+from textwrap import indent
+from types import ModuleType
 from typing import Any
 
 from paxos_des.names import is_of_package
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.project_layout import function_texts
 from paxos_des.support.code_caches import ON_CODE_CHANGE
-from paxos_des.support.reachable_code import ReachableCode, names_used_by
+from paxos_des.support.reachable_code import ReachableCode, names_used_by, nested_code, real_code
 
 _DECLARATIONS = frozenset(("cluster_sizes", "params", "packages", "run", "wire_size"))
 """Members that the simulator reads, besides those that its own base classes have."""
@@ -31,11 +35,9 @@ class CodeVersion:
         for members, names in self._classes:
             places += [(members, name) for name in names if self._counts(name, members[name])]
         self._ids = [(space, name, id(space[name])) for space, name in places]
-        self._spaces = [space for space, _, _ in self._ids]
-        self._names = [name for _, name, _ in self._ids]
-        self._numbers = [number for _, _, number in self._ids]
         # No other object may get one of these ids. `objects` lacks the functions of Python.
         self._kept = [code.objects.get(number) for _, _, number in self._ids]
+        self._bodies = [(function, real_code(function.__code__)) for function in code.functions]
         values = (space[name] for space, name in places)
         self._lists = [(value, tuple(value)) for value in values if type(value) is list]
 
@@ -45,14 +47,11 @@ class CodeVersion:
         is_code = callable(member) or isinstance(member, property | classmethod)
         return is_code or name in self._declarations
 
-    def _has_same_objects(self) -> bool:
-        try:
-            return list(map(id, map(getitem, self._spaces, self._names))) == self._numbers
-        except KeyError:
-            return False
-
     def is_current(self) -> bool:
-        for space, name, number in () if self._has_same_objects() else self._ids:
+        for function, body in self._bodies:  # IPython's autoreload replaces them in place
+            if function.__code__ is not body and real_code(function.__code__) is not body:
+                return False
+        for space, name, number in self._ids:
             if id(space.get(name)) != number and not _is_replaced_by_run(space.get(name)):
                 return False
         for members, names in self._classes:
@@ -96,3 +95,22 @@ def version_of(kind: type) -> CodeVersion | None:
 def _latest_version(_kind: type) -> list[CodeVersion]:
     """Return the list that holds it. That is empty at first."""
     return []
+
+
+def has_patched_functions(module: ModuleType, old: bytes, new: bytes) -> bool:
+    """Return whether an edit changed only function bodies, which IPython's autoreload has put into
+    the module. It patches constants too, but not the values that were computed from them.
+    """
+    try:
+        before, after = function_texts(old), function_texts(new)
+        if before[()] != after[()]:
+            return False
+        for path, text in after.items() - before.items():
+            function = unwrap(attrgetter(".".join(path))(module))
+            source = f"class __autoreload_class__:\n{indent(text, '    ')}" if path[1:] else text
+            compiled = nested_code(compile(source, "", "exec", dont_inherit=True))
+            if function.__code__ not in compiled or f"{path[-1]}(" in after[()]:
+                return False
+    except (SyntaxError, ValueError, AttributeError):
+        return False
+    return before != after

@@ -1,27 +1,39 @@
 """Adds protocols' directories to the import path, and finds imports that reach another project."""
 
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import invalidate_caches
+from importlib.machinery import all_suffixes
 from os.path import realpath
 from pathlib import Path
+from pkgutil import iter_modules
 from typing import NamedTuple
 
-from paxos_des.errors import INSTALLED, ScenarioError
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.project_layout import (
     all_imports,
     bytes_in,
+    is_script,
     package_root,
     project_root,
     source_of_module,
+    top_names,
 )
-from paxos_des.support.source_finder import FALLBACKS, FallbackFinder
+from paxos_des.support.dependencies import DEPENDENCIES
+from paxos_des.support.source_finder import (
+    FALLBACKS,
+    NEIGHBOURS,
+    add_fallbacks,
+    is_installed,
+    root_of,
+)
 
 REMEDY = (
     "run each project in its own process with the paxos-des command and no other project on "
     "PYTHONPATH, or make each a package with relative imports"
 )
+RENAME = "this process needs that module, so rename yours"
 _HOMES: dict[Path, str] = {}
 """The directories from which files were loaded. Each has the string that we put on `sys.path`,
 whose identity tells it from an entry that the user added."""
@@ -32,32 +44,42 @@ GROUP_FOLDERS: dict[Path, list[Path]] = {}
 
 
 class ForeignImport(NamedTuple):
-    """An import that gets a file from another project."""
+    """An import that gets a library or another project's file instead of the protocol's own."""
 
     name: str
     own: Path | None  # None if the protocol's project lacks this module
     found: Path
     folder: Path  # where the name of `found` starts
     is_fatal: bool  # two protocols need this name, or it would mix two versions of a package
+    remedy: str
 
     def differs(self) -> bool:
         return self.own is None or bytes_in(self.own) != bytes_in(self.found)
 
     def __str__(self) -> str:
         why = f"instead of {self.own}" if self.own else "from an earlier protocol's project"
-        return f"import {self.name} gets {self.found} {why}: {REMEDY}"
-
-
-def add_fallbacks(folders: Iterable[Path | str]) -> None:
-    FALLBACKS[:] = dict.fromkeys((*map(str, folders), *FALLBACKS))
-    if FALLBACKS and FallbackFinder not in sys.meta_path:
-        sys.meta_path.append(FallbackFinder)
+        return f"import {self.name} gets {self.found} {why}: {self.remedy}"
 
 
 @contextmanager
-def noting_added_paths(file: Path) -> Iterator[None]:
-    before = set(map(realpath, sys.path))
-    yield
+def script_imports(file: Path, earlier: list[Path]) -> Iterator[None]:
+    """Let a file's neighbours win over libraries, as in `python FILE`. After this context, only
+    those that its source imports still do. A name that we or an earlier protocol use is left alone.
+    """
+    home, before = str(file.parent), set(map(realpath, sys.path))
+    imports = [one for one in all_imports(file) if one.root == file.parent]
+    imported = {name.partition(".")[0] for name, _, _ in imports}
+    taken = {name for name, own, _ in imports if own and own.stem in top_names(own)}  # adapters
+    for other in earlier:
+        if str(other.parent) in sys.path and other.parent != file.parent:
+            taken.update(name for name, _, _ in all_imports(other))
+    names = imported.union(module.name for module in iter_modules([home])) - taken - {file.stem}
+    added = {(name, home) for name in names - DEPENDENCIES if name[0] != "_"} - NEIGHBOURS
+    NEIGHBOURS.update(added if is_script(file) else ())
+    try:
+        yield
+    finally:
+        NEIGHBOURS.difference_update(pair for pair in added if pair[0] not in imported)
     _ADDED.update((file, Path(entry)) for entry in set(map(realpath, sys.path)) - before)
 
 
@@ -94,15 +116,17 @@ def foreign_imports(file: Path, package: str = "") -> Iterator[ForeignImport]:
     """Yield the imports of a file, at any depth, that Python resolves outside its project."""
     nearby = file.parent, package_root(file)
     for name, own, root in dict.fromkeys(all_imports(file, package)):
-        found, top = source_of_module(name), name.partition(".")[0]
+        found, top = source_of_module(name, tuple(all_suffixes())), name.partition(".")[0]
         if found is None or found.resolve() in (file, own and own.resolve()):
             continue
-        depth = name.count(".") + (found.name == "__init__.py")
-        folder = found.parents[: depth + 1][-1].resolve()
+        folder = root_of(name, found).resolve()
+        is_in_package = name != top or found.name == "__init__.py"
         is_chosen = _is_on_users_path(folder)
         is_in_use = folder in _HOMES or (str(folder) in FALLBACKS and not is_chosen)
-        if is_installed := INSTALLED.search(str(found)):  # a file may be named after a library
-            is_foreign = own is not None and name != top
+        if is_library := is_installed(str(found)):
+            is_meant = root == file.parent and is_script(file)
+            is_hidden = is_meant and not (own == file and name in top_names(file))
+            is_foreign = is_hidden if name == top else own is not None and not is_meant
         elif own is None:
             is_near = folder in (*nearby, *GROUP_FOLDERS.get(file, ()))
             is_foreign = is_in_use and not is_chosen and not is_near
@@ -115,11 +139,12 @@ def foreign_imports(file: Path, package: str = "") -> Iterator[ForeignImport]:
         else:  # the user's path may rank the directories of one project
             is_foreign = not is_chosen or project_root(folder) != project_root(file.parent)
         if is_foreign:
-            is_fatal = is_in_use and not (depth and is_chosen)
-            if depth and root in nearby:
-                is_fatal = found.name != "__init__.py" and not is_installed
+            is_fatal = is_in_use and not (is_in_package and is_chosen)
+            if is_in_package and root in nearby:
+                is_fatal = found.name != "__init__.py"
             is_fatal &= root is not None and own != file and source_of_module(top) is not None
-            yield ForeignImport(name, own, found, folder, is_fatal)
+            remedy = RENAME if is_library and name == top else REMEDY
+            yield ForeignImport(name, own, found, folder, is_fatal and not is_library, remedy)
 
 
 def _is_own_library(folder: Path, file: Path) -> bool:

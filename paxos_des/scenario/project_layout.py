@@ -1,14 +1,15 @@
-"""Finds a file's package, its project and the files that it imports, without running them."""
+"""Finds a file's package, its project, its imports and its functions, without running them."""
 
 import ast
 import sys
 import warnings
+from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 from importlib.machinery import PathFinder
 from importlib.util import find_spec, resolve_name
-from os.path import isfile
+from os.path import exists, isfile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,7 +30,8 @@ class Import(NamedTuple):
 def project_root(folder: Path) -> Path | None:
     """Return the nearest directory with `.git` or `pyproject.toml`, other than the home."""
     for candidate in (folder, *folder.parents):
-        if any((candidate / mark).exists() for mark in _ROOT_MARKS) and candidate != Path.home():
+        is_marked = any(exists(f"{candidate}/{mark}") for mark in _ROOT_MARKS)  # noqa: PTH110 - quick
+        if is_marked and candidate != Path.home():
             return candidate
     return None
 
@@ -67,36 +69,46 @@ def package_files(file: Path, root: Path) -> list[Path]:
     return list(filter(Path.is_file, files))
 
 
-def direct_imports(file: Path, package: str, start: Path) -> Iterator[Import]:
-    """Yield the imports of a file in a package, which runs as part of the protocol in `start`."""
-    roots = start.parent, package_root(start), *project_folders(start.parent), file.parent
-    if any(name.startswith(".") for name in imported_names(bytes_in(start)) or ()):
-        roots = (*roots[1:], start.parent)  # it would import its neighbours relatively
-    for name in imported_names(bytes_in(file)) or ():
-        parts = name.lstrip(".").split(".")
-        level, absolute = len(name) - len(name.lstrip(".")), name
-        if not level and (parts[0] in sys.stdlib_module_names or is_of_package(name)):
-            continue
-        with suppress(ImportError):
-            absolute = resolve_name(name, package)
-        for root in file.parents[level - 1 : level] if level else roots:
-            if (found := module_file(root.joinpath(*parts))) not in (None, file):
-                yield Import(absolute, found, None if level else root)
-                break
-        else:
-            yield Import(absolute, None, None)
+def is_script(file: Path) -> bool:
+    """Return whether `python FILE` could run a file, because it doesn't import its own package."""
+    packages = {"", *file.parent.relative_to(package_root(file)).parts[:1]}
+    return packages.isdisjoint(top_names(file))
+
+
+def top_names(file: Path) -> set[str]:
+    """Return the first part of each name that a file imports; it is empty for a relative one."""
+    return {name.partition(".")[0] for name in imported_names(bytes_in(file)) or ()}
 
 
 def all_imports(start: Path, package: str = "") -> Iterator[Import]:
     """Yield the imports of a file, and of the project's files that it imports at any depth."""
+    roots = start.parent, package_root(start), *project_folders(start.parent)
+    if "" in top_names(start):
+        roots = *roots[1:], start.parent  # it would import its neighbours relatively
     files, packages = [start], {start: package}
     for file in files:
-        for imported in direct_imports(file, packages[file], start):
-            yield imported
-            name, found, _ = imported
+        for name in imported_names(bytes_in(file)) or ():
+            if is_of_package(name):
+                continue
+            found, root = _locate(name, file, list(dict.fromkeys((*roots, file.parent))))
+            absolute = name
+            with suppress(ImportError):
+                absolute = resolve_name(name, packages[file])
+            yield Import(absolute, found, root)
             if found is not None and found not in packages:
                 files.append(found)
-                packages[found] = name if found.stem == "__init__" else name.rpartition(".")[0]
+                is_package = found.stem == "__init__"
+                packages[found] = absolute if is_package else absolute.rpartition(".")[0]
+
+
+def _locate(name: str, importer: Path, roots: list[Path]) -> tuple[Path | None, Path | None]:
+    """Return the project's file for an imported name, and where an absolute name starts."""
+    parts, level = name.lstrip(".").split("."), len(name) - len(name.lstrip("."))
+    roots = roots[:1] if parts[0] in sys.stdlib_module_names else roots
+    for root in importer.parents[level - 1 : level] if level else roots:
+        if (found := module_file(root.joinpath(*parts))) not in (None, importer):
+            return found, None if level else root
+    return None, None
 
 
 @lru_cache(maxsize=1024)
@@ -110,6 +122,7 @@ def imported_names(source: bytes) -> list[str] | None:
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         return None
     names: list[str] = []
+    has_calls = b"import_module" in source or b"__import__" in source
     for node in nodes:
         match node:
             case ast.Import():
@@ -120,7 +133,7 @@ def imported_names(source: bytes) -> list[str] | None:
                 prefix = f"{module}." if node.module else module
                 names += module, *(prefix + alias.name for alias in node.names)
             case ast.Call(
-                ast.Name("import_module") | ast.Attribute(attr="import_module"),
+                ast.Name("import_module" | "__import__") | ast.Attribute(attr="import_module"),
                 [ast.Constant(str(name))],
             ):
                 names.append(name)
@@ -128,9 +141,24 @@ def imported_names(source: bytes) -> list[str] | None:
                 nodes += node.orelse
             case ast.If(ast.Compare() as test) if ast.unparse(test) in _MAIN_GUARDS:
                 nodes += node.orelse
-            case _:
+            case _ if has_calls or not isinstance(node, ast.expr):
                 nodes += ast.iter_child_nodes(node)
     return names
+
+
+def function_texts(source: bytes) -> dict[tuple[str, ...], str]:
+    """Return the text of each function by its path, and all other code under the empty path."""
+    texts: dict[tuple[str, ...], str] = defaultdict(str)
+    waiting = [(tuple[str, ...](), node) for node in ast.parse(source).body]
+    for path, node in waiting:
+        if isinstance(node, ast.ClassDef):
+            waiting += [((*path, node.name), member) for member in node.body]
+            node.body = []
+        elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            texts[*path, node.name] += ast.unparse(node) + "\n"
+            node.name, node.body = f"{node.name} ", []  # so that it doesn't look like a call
+        texts[()] += f"{path} {ast.unparse(node)}\n"
+    return texts
 
 
 def bytes_in(file: Path) -> bytes:
@@ -143,7 +171,7 @@ def module_file(path: Path) -> Path | None:
     return next(filter(isfile, (path / "__init__.py", Path(f"{path}.py"))), None)
 
 
-def source_of_module(name: str) -> Path | None:
+def source_of_module(name: str, suffixes: tuple[str, ...] = (".py",)) -> Path | None:
     """Return the file of a module. Unlike `find_spec`, it imports none of the packages above."""
     first, *others = parts = name.split(".")
     if not all(parts):
@@ -159,4 +187,4 @@ def source_of_module(name: str) -> Path | None:
         for part in others:
             spec = spec and PathFinder.find_spec(part, list(spec.submodule_search_locations or ()))
         origin = spec.origin if spec else origin
-    return Path(origin) if origin and origin.endswith(".py") else None
+    return Path(origin) if origin and origin.endswith(suffixes) else None

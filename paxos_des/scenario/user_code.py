@@ -3,12 +3,11 @@
 import os
 import re
 import sys
-import sysconfig
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import fields
-from functools import cache, lru_cache, partial
+from functools import lru_cache, partial
 from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
@@ -16,24 +15,14 @@ from types import ModuleType
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.names import is_of_package
 from paxos_des.scenario.protocols import defining_module, protocol_named
+from paxos_des.support.source_finder import is_installed
 
 _PACKAGE = Path(__file__).parents[1]
-_INSTALLED = (
-    *(sysconfig.get_path(name) + os.sep for name in ("stdlib", "platstdlib", "purelib", "platlib")),
-    str(_PACKAGE) + os.sep,
-)
 _DATA = frozenset((".json", ".toml", ".yaml", ".yml", ".csv", ".ini", ".txt"))
 _STARTED_S = time.time()
 
 Hashes = dict[str, str | None]
 """The hashes of files; None if it is not known which content is in use."""
-
-
-@cache  # each variant of a scenario asks for all modules
-def is_installed(file: str) -> bool:
-    """Whether a file is part of Python, of an installed package, or of this package."""
-    folders = (f"{os.sep}{name}-packages{os.sep}" for name in ("site", "dist"))
-    return file.startswith(_INSTALLED) or any(folder in file for folder in folders)
 
 
 def user_modules(protocol: str) -> dict[str, ModuleType]:
@@ -43,24 +32,7 @@ def user_modules(protocol: str) -> dict[str, ModuleType]:
     Empty if the protocol itself is part of this package.
     """
     homes = homes_of(protocol)
-    return dict(_user_modules(homes, _IMPORTS.version())) if homes else {}
-
-
-class _Imports:
-    """Notices when a module is imported, removed or replaced."""
-
-    def __init__(self) -> None:
-        self._latest: tuple[list[ModuleType], object] = [], object()
-
-    def version(self) -> object:
-        """Return an object that stays the same until `sys.modules` changes."""
-        modules, latest = list(sys.modules.values()), self._latest
-        if modules != latest[0]:
-            latest = self._latest = modules, object()
-        return latest[1]
-
-
-_IMPORTS = _Imports()
+    return dict(_user_modules(homes, tuple(map(id, sys.modules.copy().values())))) if homes else {}
 
 
 @lru_cache(maxsize=4)  # each variant of a scenario asks, and there are a thousand modules

@@ -20,6 +20,7 @@ from paxos_des.errors import INSTALLED, STUB_FILE
 from paxos_des.names import is_of_package
 from paxos_des.program_hooks import program_hooks
 from paxos_des.support.code_caches import code_cache
+from paxos_des.support.source_finder import is_standard
 
 _HOLDERS = (
     tuple, list, dict, set, frozenset, CellType, MethodType, staticmethod, classmethod, property,
@@ -63,7 +64,7 @@ class ReachableCode:
         self._homes = homes
         self._bases = set() if follows_siblings else set(filter(is_of_package, homes))
         self._packages = {_package_of(getattr(one, "__module__", None)) for one in homes}
-        self._packages -= {"paxos_des", *sys.stdlib_module_names}
+        self._packages -= {"paxos_des", *filter(is_standard, self._packages)}
         self._names: set[str] = set()
         self._unloaded: list[str] = []
         self.objects: dict[int, object] = {}
@@ -144,8 +145,7 @@ class ReachableCode:
         if package in self._packages:
             return True
         file = getattr(sys.modules.get(package), "__file__", None) or ""
-        is_of_python = package in sys.stdlib_module_names
-        return not (is_of_python or is_of_package(package) or INSTALLED.search(file))
+        return not (is_standard(package) or is_of_package(package) or INSTALLED.search(file))
 
     def _parts_of(self, one: object) -> list[object]:
         if type(one) is FunctionType:
@@ -271,7 +271,7 @@ def nested_code(code: CodeType) -> Iterator[CodeType]:
 
 def _is_of_python(one: object) -> bool:
     is_code = issubclass(type(one), FunctionType | BuiltinFunctionType | type)
-    return is_code and _package_of(getattr(one, "__module__", None)) in sys.stdlib_module_names
+    return is_code and is_standard(str(getattr(one, "__module__", None)))
 
 
 def _package_of(module: object) -> str:

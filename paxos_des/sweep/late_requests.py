@@ -23,7 +23,6 @@ still help, which `--vary` shows.
 from collections.abc import Callable, Iterator, Sequence
 from math import isnan
 from operator import attrgetter
-from statistics import fmean
 from typing import NamedTuple
 
 import numpy as np
@@ -33,6 +32,7 @@ from paxos_des.node.params import default_params
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.scenario import pluralize
+from paxos_des.support.averages import fmean
 from paxos_des.sweep.advice import key_words, likewise, percent, rounded_time, set_keys, where
 from paxos_des.sweep.client_downtime import (
     UNOBSERVED,

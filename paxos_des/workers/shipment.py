@@ -30,7 +30,8 @@ from paxos_des.errors import (
 from paxos_des.scenario.loaded_code import add_missing_packages
 from paxos_des.scenario.protocols import defining_module, protocol_named, standing_in
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.user_code import Hashes, homes_of, is_installed, package_hash
+from paxos_des.scenario.user_code import Hashes, homes_of, package_hash
+from paxos_des.support.source_finder import is_installed
 from paxos_des.workers.fingerprint import Fingerprint, hashes_of_packages, namespace_of
 
 Function = Callable[[Any], Any]
