@@ -103,11 +103,17 @@ def _of_order(keys, events):
 
 def _of_timers(ranges_us, events):
     since_us, woke_us = defaultdict(int), {}
+    failed, starting = set(), set()  # a node that restarts while it is failed starts when it heals
     for event in events:
         node, now_us = event["node"], event["time_us"]
+        if event["event"] in ("fail", "heal"):
+            failed ^= {node}
         if event["event"] == "restart":
+            starting.add(node)
+        if node in starting - failed:
+            starting.remove(node)
             since_us.update({(node, name): now_us for name in ranges_us})
-        elif event["event"] in ("resume", "heal"):
+        if event["event"] in ("resume", "heal"):
             woke_us[node] = now_us
         elif event["event"] == "timer" and (name := event["timer"]["name"]) in ranges_us:
             (low_us, high_us), waited_us = ranges_us[name], now_us - since_us[node, name]
