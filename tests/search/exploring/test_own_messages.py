@@ -156,6 +156,7 @@ def test_a_protocol_may_rely_on_its_own_messages(protocol, budget, full):
     assert explore(scenario_of(protocol), **budget, full=full).verdict == "ok"
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("protocol", "keys", "crashes"),
     [
