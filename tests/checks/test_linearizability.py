@@ -215,7 +215,9 @@ def plant_stale_read(history: list[ClientOperation]) -> int:
 def test_the_verdict_is_unknown_when_the_steps_run_out() -> None:
     history = busy_history(seed=3, size=200, clients=10, keys=1)
 
-    assert check_linearizability(history, "kv", steps_max=20) == ("unknown", (), "", 21)
+    verdict, counterexample, reason, steps = check_linearizability(history, "kv", steps_max=20)
+    assert (verdict, counterexample, steps) == ("unknown", (), 21)
+    assert "more than 20 tries" in reason
     assert check_linearizability(history, "kv").verdict == "ok"
 
     # All keys share the steps.
