@@ -102,6 +102,7 @@ class LocalStates:
         self.lives: Numbering[Life] = Numbering()
         self.inputs: Numbering[Input] = Numbering()
         self.own_messages: set[int] = set()  # the inputs that a node sends to itself
+        self._holds_own_message = False  # in any step so far
         self.facts: Numbering[tuple[NodeId, Any, Any]] = Numbering()  # who has learned what, where
         self.alarms: dict[int, tuple[Alarm, ...]] = {}  # by state, if the scope has timeouts
         self.expiries = cache(self._expiries)
@@ -231,6 +232,7 @@ class LocalStates:
         if probe.timers and node in self.servers:
             self.with_timers.add(state)
         sent = tuple(self._input(to, node, message) for to, message in probe.sent)
+        self._holds_own_message = self._holds_own_message or _holds_own_message(probe)
         facts = tuple(
             self.facts.number((node, slot, value_key(value)), (node, slot, value))
             for slot, value in probe.learned
@@ -298,8 +300,9 @@ class LocalStates:
 
     @property
     def has_early_output(self) -> bool:
-        """Whether a node with a disk has sent with `waits=False` in any state so far."""
-        return self._roster.has_early_output and self._scope.scenario.has_disks
+        """Whether any step so far may have sent a message while an own one waits for the disk."""
+        is_early = self._roster.has_early_output or self._holds_own_message
+        return is_early and self._scope.scenario.has_disks
 
     def ignores(self, state: int, number: int) -> bool:
         """Whether an input changes nothing. After a write, a crash could still show it."""
@@ -312,6 +315,12 @@ def _refuse_number(probe: Probe, how: str) -> NoReturn:
     why = f"it uses the time or a random number {how} ({probe.sampled_in})"
     message = f"cannot explore {probe.name}: {why}; use fuzz"
     raise InputError(message)
+
+
+def _holds_own_message(probe: Probe) -> bool:
+    """Return whether a step sends to another node, writes, and then sends to itself."""
+    is_own = [to == probe.name for to, _ in probe.sent]
+    return any(not all(is_own[:sent]) and any(is_own[sent:]) for sent, _ in probe.cuts)
 
 
 def _key_of_disk(disk: list[Write]) -> Hashable:

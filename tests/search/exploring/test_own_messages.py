@@ -106,6 +106,15 @@ class ResponseBeforeDisk(BeforeResponses):
         self.send(self.peers, "ask", waits=False)
 
 
+class WritesAfterAsking(BeforeResponses):
+    """Wrong for the same reason, because only the messages after a write wait for it."""
+
+    def begin(self):
+        self.send(self.peers, "ask")
+        self.storage["entry"] = 1
+        self.send(self.name, "ask")
+
+
 class LostInCrash(Node):
     """Wrong: a crash can lose the message with which a node continues."""
 
@@ -156,7 +165,7 @@ def test_a_protocol_may_rely_on_its_own_messages(protocol, budget, full):
     assert explore(scenario_of(protocol), **budget, full=full).verdict == "ok"
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(
     ("protocol", "keys", "crashes"),
     [
@@ -164,6 +173,7 @@ def test_a_protocol_may_rely_on_its_own_messages(protocol, budget, full):
         (Overtaken, {"disks": "on"}, 0),
         (OvertakenTwice, {"disks": "on"}, 0),
         (ResponseBeforeDisk, {"disks": "on"}, 0),
+        (WritesAfterAsking, {"fsync": "50ms"}, 0),
         (LostInCrash, {}, 1),
         (CountsItself, {}, 0),
         (CountsItself, {"disks": "on"}, 0),
