@@ -77,14 +77,16 @@ class LiveCluster:
     def leader_histories(self) -> dict[NodeId, tuple[Value, ...]]:
         """The requests that each leader has learned, from slot 0 to its first gap (so empty if your
         log starts at 1). Crashes and snapshots remove nothing. For Paxos, no-ops and duplicates are
-        omitted. As in `Run`, groups that have learned nothing are not listed.
+        omitted. As in `Run`, groups that never learn are not listed.
         """
         self._warn_if_stopped("leader_histories")
         histories, hooks = {}, property_hooks_of(self.scenario.definition)
         for name, learned in self._learned.items():
             values = [learned[slot] for slot in takewhile(learned.__contains__, count())]
             histories[name] = tuple(map(hashable, hooks.effective_values(values)))
-        return Histories(histories, filter(self._learned.get, histories))
+        return Histories(
+            histories, filter(self._learned.get, histories), self.scenario.definition.kinds
+        )
 
     @property
     def logs(self) -> Logs:

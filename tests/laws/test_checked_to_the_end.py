@@ -127,6 +127,19 @@ def test_histories_are_hashable_and_list_only_groups_that_learn():
             histories["voter-3"]
 
 
+class Backup(Node):
+    def on_message(self, _, message):
+        if message == "never sent":
+            self.learned(0, message)
+
+
+def test_a_group_that_fails_to_learn_is_still_listed():
+    protocol = {"learner": Flawed, "backup": Backup}
+    run = simulate(protocol=protocol, scenario=Scenario(requests=0, horizon="80ms"))
+
+    assert {len(history) > 0 for history in run.leader_histories.values()} == {True, False}
+
+
 def one_value(nodes, _):
     assert len({node.value for node in nodes} - {None}) <= 1
 

@@ -15,6 +15,7 @@ import msgspec
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.node.runtime.logs import Logs
+from paxos_des.node.runtime.own_methods import calls
 from paxos_des.node.values import same_value, value_key
 from paxos_des.support.first_release import old_attributes
 
@@ -124,12 +125,19 @@ def hashable_logs(logs: Logs) -> Logs:
 
 
 class Histories(dict[NodeId, _History]):
-    """Histories by node. If only some groups have learned anything, the others, such as acceptors,
-    are not listed, but their nodes can still be looked up.
+    """Histories by node. Groups that never learn, such as acceptors, are not listed, but their
+    nodes can still be looked up. A group that calls `learned` is listed even if it has learned
+    nothing, because that may be the bug that a comparison is looking for.
     """
 
-    def __init__(self, histories: Mapping[NodeId, _History], learners: Iterable[NodeId]) -> None:
+    def __init__(
+        self,
+        histories: Mapping[NodeId, _History],
+        learners: Iterable[NodeId],
+        kinds: Mapping[str, type],
+    ) -> None:
         groups = set(map(group_of, learners)) or set(map(group_of, histories))
+        groups |= {group for group, kind in kinds.items() if calls(kind, "learned")}
         super().__init__({name: one for name, one in histories.items() if group_of(name) in groups})
         self._all = histories
 
