@@ -10,6 +10,7 @@ from paxos_des.node.runtime.messages import Reply, Request
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.unserved_clients import declines_clients, lacks_clients
 from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.sim.scheduler import ScheduledEnvironment
 
@@ -47,20 +48,18 @@ def why_clients_are_missing(roster: Roster, scenario: Scenario, wanted: Scenario
     run without requests. The user's own scenario tells whether they `wanted` such a run.
     """
     waiting = roster.awaiting_requests or roster.awaiting_anything
-    if not waiting or scenario.total_requests or scenario.clients_ask != "auto":
-        return None
-    if scenario.definition.contacts(scenario.rules).serving:
-        return None
-    given = wanted.given_keys - {key for key, value in wanted._removed_workload if value}
-    if "requests" in given or ("clients" in given and not wanted.clients):
+    if not waiting or not lacks_clients(scenario) or declines_clients(wanted):
         return None
     groups = ",".join(sorted(set(map(group_of, waiting))))
-    finding = f"{max(waiting)} waits for a Request"
-    if not roster.awaiting_requests:
-        finding = "a receive() without types also takes a Request"
+    # Unlike `requests=0`, which leaves idle clients, `clients=0` does not change the runs.
+    if roster.awaiting_requests:
+        return (
+            f"{max(waiting)} waits for a Request, but no client sends one (set "
+            f"clients_ask={groups}, or clients=0 to test without clients)"
+        )
     return (
-        f"{finding}, but no client sends one (set clients_ask={groups}, or requests=0 to test "
-        "without clients)"
+        "a receive() without types also takes a Request, but no client sends one (set clients=0 "
+        f"to test without clients, or clients_ask={groups})"
     )
 
 

@@ -5,11 +5,14 @@ keeps the removed values in `_removed_workload`, so that the order of the keys d
 """
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import definition_of
+
+if TYPE_CHECKING:
+    from paxos_des.scenario.scenario import Scenario
 
 Values = Mapping[str, Any]
 _NO_WORKLOAD = {"requests": 0, "clients": 0, "stop_when": "horizon"}
@@ -38,6 +41,28 @@ def keys_to_repeat(removed: Collection[tuple[str, object]], changed: Collection[
     """Return the keys that printed code must set, because the `changed` ones may restore them."""
     may_restore = any(key in changed for key in ("requests", "clients_ask", "rules"))
     return {key for key, _ in removed} if may_restore else set()
+
+
+def lacks_clients(scenario: "Scenario") -> bool:
+    """Return whether there are no requests, and no nodes that are known to take them."""
+    if scenario.total_requests or scenario.clients_ask != "auto":
+        return False
+    return not scenario.definition.contacts(scenario.rules).serving
+
+
+def declines_clients(scenario: "Scenario") -> bool:
+    """Return whether the user has chosen the workload, so that no clients are missing."""
+    given = scenario.given_keys - {key for key, value in scenario._removed_workload if value}
+    return "requests" in given or ("clients" in given and not scenario.clients)
+
+
+def keys_that_decline(scenario: "Scenario") -> tuple[str, ...]:
+    """Return the keys that printed code must set, or a `receive()` would make its run `unknown`."""
+    if not (declines_clients(scenario) and scenario.definition.groups_with_processes):
+        return ()
+    if not lacks_clients(scenario):
+        return ()
+    return tuple(_NO_WORKLOAD) if scenario.clients else ("clients",)
 
 
 def _is_served(values: Values, protocol: ProtocolDefinition) -> bool:

@@ -95,6 +95,8 @@ def scenario_of_point(common: Scenario, changes: Mapping[str, Any]) -> Scenario:
     scenario = _with_changes(common, dict(changes))
     given = scenario.given_keys
     is_undecided = scenario.client_routing == "auto" and scenario._is_round_robin
+    if scenario.rules >= _RULES_OF_SEARCH and not scenario.requests:
+        is_undecided &= "request" in scenario.fault_kinds  # otherwise no client sends anything
     if is_undecided and scenario._preset_name == DEFAULT and scenario.names_asked:
         scenario = scenario.replace(client_routing="sticky")
     if "request_timeout" in given:

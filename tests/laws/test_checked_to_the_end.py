@@ -167,7 +167,7 @@ class Adopts(Node):
 
 
 ADOPTS = Scenario(protocol=Adopts, horizon="200ms")
-ADVICE = "clients_ask=node, or requests=0"
+ADVICE = "clients=0 to test without clients, or clients_ask=node"
 
 
 @pytest.mark.parametrize("style", range(6))
