@@ -112,7 +112,7 @@ class Obstacles:
         elif it["client_retries"] == "off" and last is None and self._ignored_us < start_us:
             yield (
                 'With client_retries = "off", clients gave up requests that were all lost: '
-                'set client_retries = "on".'
+                'set client_retries = "on" if the protocol deduplicates requests.'
             )
 
     def _too_long(self, key_us: str, effect: str) -> str:

@@ -30,8 +30,12 @@ def key_words(keys: Keys) -> str:
 def set_keys(keys: Keys, point: Point) -> str:
     """Return the advice to set some keys. A varied key keeps its values, whatever is set."""
     words = key_words(keys)
-    varied = " and ".join(key for key in keys if key in point.cells)
-    return f"set {words}, and do not vary {varied}," if varied else f"set {words}"
+    remarks = []
+    if varied := " and ".join(key for key in keys if key in point.cells):
+        remarks.append(f"and do not vary {varied}")
+    if keys.get("client_retries") == "on":
+        remarks.append("if the protocol deduplicates requests")
+    return f"set {words}, {', '.join(remarks)}," if remarks else f"set {words}"
 
 
 def open_arrivals(scenario: Scenario) -> Keys:

@@ -1,12 +1,15 @@
 """A report names a cause only if the run shows it."""
 
-from itertools import product
+from itertools import permutations, product
+from types import SimpleNamespace
 from typing import ClassVar
 
 import pytest
+from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import Failure, replay_failure
+from paxos_des.sweep.advice import set_keys
 
 
 def first_of(items):
@@ -188,3 +191,77 @@ def test_a_retry_is_blamed_only_if_its_request_took_effect_twice(bug):
 
         assert ("executed twice" in text) == (bug == "repeats"), text
         assert "client_retries" not in text or bug == "repeats"
+
+
+class Relay(Node):
+    """It loses the first copy of one client's request, and the first response to another."""
+
+    params: ClassVar = {"unsent": "", "unanswered": ""}
+
+    @staticmethod
+    def model(state, _):
+        return (state or 0) + 1, (state or 0) + 1
+
+    def on_start(self):
+        self.losses = dict(self.params)
+
+    def loses(self, what, request):
+        return self.losses.get(what) == request.client and self.losses.pop(what)
+
+    def on_request(self, request):
+        if not self.loses("unsent", request):
+            self.send("counter-0", {"request": request})
+
+    def on_message(self, _, message):
+        if not self.loses("unanswered", message["request"]):
+            self.reply(message["request"], message["count"])
+
+
+class Counts(Node):
+    count = 0
+
+    def on_message(self, sender, message):
+        self.count += 1
+        self.send(sender, message | {"count": self.count})
+
+
+@pytest.mark.parametrize(("unsent", "unanswered"), list(permutations(range(3), 2)))
+def test_of_two_retries_only_the_one_that_took_effect_twice_is_blamed(unsent, unanswered):
+    faults = [
+        {"at": f"{1 + number}ms", "request": f"client-{number}", "operation": ["add"]}
+        for number in range(3)
+    ]
+    scenario = Scenario(
+        protocol={"relay": Relay, "counter": Counts}, nodes={"relay": 1, "counter": 1}, clients=3,
+        requests=0, faults=faults, delay="1ms", request_timeout="50ms", horizon="300ms",
+        params={"unsent": f"client-{unsent}", "unanswered": f"client-{unanswered}"},
+    )  # fmt: skip
+
+    (line,) = (one for one in simulate(scenario).explain().splitlines() if " reached " in one)
+
+    assert line.startswith(f"client-{unanswered} "), line
+
+
+class Skips(Node):
+    params: ClassVar = {"slots": []}
+
+    def on_start(self):
+        for slot in self.params["slots"][int(self.name[-1])]:
+            self.learned(slot, "value")
+
+
+@pytest.mark.parametrize("slots", list(product([[0], [0, 2], [0, 3], [0, 2, 3]], repeat=2)))
+def test_histories_are_called_the_same_only_if_they_also_agree_after_a_gap(slots):
+    options = "--set", "nodes=2", "--set", f"params.slots={list(slots)}", "--set", "horizon=1s"
+
+    _, printed, _ = in_process("run", "--protocol", f"{__name__}:Skips", *options)
+
+    assert ("the same as all others" in printed) == (slots[0] == slots[1])
+
+
+@pytest.mark.parametrize("cells", [{}, {"request_timeout": "1s"}])
+def test_advice_to_retry_says_that_it_needs_deduplication(cells):
+    point, keys = SimpleNamespace(cells=cells), {"request_timeout": "50ms"}
+
+    assert "deduplicates" in set_keys(keys | {"client_retries": "on"}, point)
+    assert "deduplicates" not in set_keys(keys, point)

@@ -131,7 +131,7 @@ def causes(text):
 
 def followed(sentence, scenario, settings):
     """Return the scenario and the settings with the advice of a sentence."""
-    advice = re.search(r"[(;] ?set (.*?)(, and do not vary .*| to .*|\).*)?$", sentence)[1]
+    advice = re.search(r"[(;] ?set (.*?)(, and do not vary .*|, if .*| to .*|\).*)?$", sentence)[1]
     keys, settings = [], dict(settings)
     for part in advice.split(" and "):
         if found := re.fullmatch(r"a (warm-up|deadline) of (\S+)", part):

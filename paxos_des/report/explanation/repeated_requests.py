@@ -4,13 +4,13 @@ If a retried request takes effect twice and may have caused the violation, the s
 mentions `client_retries`, which can disable retries.
 
 That a repetition *could* explain the results proves nothing: it explains any stale read of a put.
-So the run must also show the repetition, either in its results or in the state of a node.
+So the run must also show that this very request was repeated: either in the state of a node, or in
+results that the repetition of no other request explains.
 """
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import combinations
+from itertools import combinations, islice
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -30,13 +30,15 @@ from paxos_des.report.charts.operations_chart import operations_of
 from paxos_des.report.differences import value_at
 from paxos_des.report.explanation.subject import RequestId, Subject
 from paxos_des.report.explanation.watching import judged_us
-from paxos_des.report.snapshots import ABSENT, ValuePath, is_same, is_variable, scalars_in
-from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.snapshots import ABSENT, ValuePath, is_same, is_variable, parts_of, scalars_in
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.sim.events import SendEvent
 
 _TRIED_MAX, _SEARCH_STEPS_MAX = 10, 5_000
 """Requests that are tried, the last first, and the steps of the search for each."""
+_RIVALS_MAX = 50
+"""With more requests than this, none is identified by ruling out the others."""
 
 
 class RepeatedRequest(NamedTuple):
@@ -62,30 +64,48 @@ def repeated_request(
         return None
     history = _up_to(operations_of(story.overview.exchanges, scenario), max(violation.evidence))
     wrong = max(history, key=lambda operation: operation.completed or 0)
-    needs_repetition = _needs_repetition(history, wrong, model)
-    slots = _slots_by_request(story.recorder.calls, subject)
-    candidates = []
-    for operation in history:
-        acting = _acting_on(story, operation.client, operation.sequence)
-        is_logged_once = len(slots.get(RequestId(operation.client, operation.sequence), ())) == 1
-        if len(acting) > 1 and (
-            (needs_repetition and not is_logged_once)
-            or _changes_result_twice(story, subject, operation, wrong)
-        ):
-            candidates.append((acting[0], acting[-1], operation))
-    candidates.sort(key=lambda candidate: -candidate[1].number)
-    del candidates[_TRIED_MAX:]
-    for group in (*([one] for one in candidates), candidates) if candidates else ():
-        again = [
-            ClientOperation("again", number, operation.operation, invoked=operation.invoked)
-            for number, (_, _, operation) in enumerate(group)
-        ]
-        result = check_linearizability([*history, *again], model, steps_max=_SEARCH_STEPS_MAX)
-        if result.verdict == "ok":
-            first, second, _ = group[0]
-            needs_retries = is_retry(story, first, second) and _passes_without_retries(story.run)
-            return RepeatedRequest(first, second, len(group) - 1, needs_retries)
-    return None
+    retried = [
+        (acting[0], acting[-1], operation)
+        for operation in history
+        if len(acting := _acting_on(story, operation.client, operation.sequence)) > 1
+    ]
+    retried.sort(key=lambda candidate: -candidate[1].number)
+    shown = [one for one in retried if _changes_result_twice(story, subject, one[2], wrong)]
+    del shown[_TRIED_MAX:]
+    groups = (*([one] for one in shown), shown) if shown else ()
+    group = next((one for one in groups if _explains(history, [it[2] for it in one], model)), [])
+    if not group and retried and _needs_repetition(history, wrong, model):
+        only = _only_explanation(history, _slots_by_request(story.recorder.calls, subject), model)
+        group = [one for one in retried if one[2] is only]
+    if not group:
+        return None
+    first, second, _ = group[0]
+    needs_retries = is_retry(story, first, second) and _passes_without_retries(story.run)
+    return RepeatedRequest(first, second, len(group) - 1, needs_retries)
+
+
+def _explains(
+    history: list[ClientOperation], repeated: list[ClientOperation], model: Model
+) -> bool:
+    again = [
+        ClientOperation("again", number, one.operation, invoked=one.invoked)
+        for number, one in enumerate(repeated)
+    ]
+    result = check_linearizability([*history, *again], model, steps_max=_SEARCH_STEPS_MAX)
+    return result.verdict == "ok"
+
+
+def _only_explanation(
+    history: list[ClientOperation], slots: dict[object, set[object]], model: Model
+) -> ClientOperation | None:
+    """Return the operation whose repetition explains the results, if there is exactly one."""
+    possible = [
+        one for one in history if len(slots.get(RequestId(one.client, one.sequence), ())) != 1
+    ]
+    if len(possible) > _RIVALS_MAX:
+        return None
+    found = list(islice((one for one in possible if _explains(history, [one], model)), 2))
+    return found[0] if len(found) == 1 else None
 
 
 def _needs_repetition(history: list[ClientOperation], wrong: ClientOperation, model: Model) -> bool:
@@ -114,35 +134,60 @@ def _changes_result_twice(
     story: Story, subject: Subject, operation: ClientOperation, wrong: ClientOperation
 ) -> bool:
     """Return whether two steps for an operation change one value of a node, and that node later
-    responds with this value as the `wrong` result.
+    passes this value on as the `wrong` result.
     """
     request = RequestId(operation.client, operation.sequence)
     # If the operation writes that result, a counter that reaches the same number is no proof.
     is_written = any(same_value(wrong.result, one) for one in scalars_in(operation.operation))
-    for response in _responses_to(story, wrong):
-        changes = Counter[ValuePath]()
-        for call in (response, *response.earlier()):
-            if request in subject.decided_by(call) | subject.tokens_in(call.message):
-                changes.update(
+    for response in _responses_to(story, subject, wrong):
+        changed: set[ValuePath] = set()
+        call: HandlerCall | None = response
+        while call is not None:
+            if call.kind == RESTART:  # an earlier change counts only if the value survives
+                changed = {path for path in changed if _survives(call, path)}
+            elif request in subject.decided_by(call) | subject.tokens_in(call.message):
+                paths = {
                     update.path
                     for update in call.updates
                     if not is_written or _is_result(update.new, wrong)
-                )
-        for path in (path for path, count in changes.items() if count > 1):
-            # A process also assigns the parts of a request to its variables, without executing it.
-            is_state = not is_variable(path[0]) or len(path) > 1 or not is_written
-            values = (value_at(state, path) for state in (response.before, response.after))
-            if is_state and any(_is_result(value, wrong) for value in values):
-                return True
+                }
+                for path in paths & changed:
+                    # A process also assigns the parts of a request to its variables.
+                    is_state = not is_variable(path[0]) or len(path) > 1 or not is_written
+                    values = (value_at(state, path) for state in (response.before, response.after))
+                    if is_state and any(_is_result(value, wrong) for value in values):
+                        return True
+                changed |= paths
+            call = call.previous if changed or call.kind != RESTART else None
     return False
 
 
-def _responses_to(story: Story, operation: ClientOperation) -> Iterator[HandlerCall]:
+def _survives(restart: HandlerCall, path: ValuePath) -> bool:
+    return is_same(value_at(restart.before, path), value_at(restart.after, path))
+
+
+def _responses_to(
+    story: Story, subject: Subject, operation: ClientOperation
+) -> Iterator[HandlerCall]:
+    """Yield the steps that respond with an operation's result, and those that they relay."""
+    request = RequestId(operation.client, operation.sequence)
     for call in story.recorder.calls:
         for sent in call.replies:
-            is_to_it = (sent.to[0], sent.message.sequence) == (operation.client, operation.sequence)
+            is_to_it = (sent.to[0], sent.message.sequence) == request
             if is_to_it and same_value(sent.message.result, operation.result):
-                yield call
+                step = call
+                yield step
+                while step.source and step.is_from_peer and _relays(step, subject, operation):
+                    step = step.source
+                    yield step
+
+
+def _relays(call: HandlerCall, subject: Subject, operation: ClientOperation) -> bool:
+    """Return whether a step's message holds both a request and its result."""
+    has_request = RequestId(operation.client, operation.sequence) in subject.tokens_in(call.message)
+    message = call.message
+    parts = message.values() if isinstance(message, dict) else parts_of(message)
+    return has_request and any(_is_result(part, operation) for part in parts)
 
 
 def _is_result(value: object, operation: ClientOperation) -> bool:
