@@ -5,10 +5,13 @@ which is longer than most runs of a sweep. Retrying it sooner would break a prot
 deduplicate, and sending further requests instead would break one that relies on `max_in_flight` or
 on consecutive numbers. So the measured run does neither.
 
-Instead, the start of the run is first simulated without checks or workload. In rounds, each client
-sends a new *probe* to every node. The earliest probe that gets a response becomes the client's
-entry in `connections`. The measured run is an ordinary run of the scenario with those entries, and
-it alone has a verdict. A client without an entry starts at once, and tries the nodes in turn.
+Instead, the start of the run is first simulated without checks or workload. In rounds, a new
+*probe* goes to every node. The earliest probe that gets a response becomes a client's entry in
+`connections`. The measured run is an ordinary run of the scenario with those entries, and it alone
+has a verdict. A client without an entry starts at once, and tries the nodes in turn.
+
+The measured run has no probes, so they must not load the cluster. One client probes for all that
+are in the same position, and its messages use no processor time or bandwidth.
 
 A protocol that relies on consecutive numbers may answer no probe although enough nodes are up. Then
 a second unchecked start uses early retries, until a request succeeds at its first attempt.
@@ -18,7 +21,7 @@ import json
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from paxos_des.checks.check import NoErrors
@@ -37,6 +40,8 @@ from paxos_des.node.runtime.sticky_client import StickyClient
 from paxos_des.scenario.rules import Connection
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import CompleteEvent, SendEvent
+from paxos_des.sim.machine import Machine
+from paxos_des.sim.network import Link
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.quorum_time import QuorumTime
 from paxos_des.sweep.service import RequestId, Window, is_read, request_id
@@ -123,86 +128,109 @@ class _Probe(NamedTuple):
     """Probes sort by preference. Reads come last, since a node may serve them without a leader."""
 
     is_read: bool
-    sequence: int
     sent_us: int
+    rank: int  # of the node, in the client's own order
     node: NodeId
 
 
 class _Prober:
-    """Makes one client send probes instead of its workload."""
+    """Stops a client's workload, and collects the probes that were answered on its behalf."""
 
-    def __init__(self, client: StickyClient, *, keeps_first_node: bool) -> None:
+    def __init__(self, client: StickyClient, *, has_contact: bool) -> None:
         self.client = client
         self.is_done = False
-        self._keeps_first_node = keeps_first_node
-        self._requests = client.count
-        self._operations: dict[bool, Operation] = {}  # by whether they read
-        self._probes: dict[int, _Probe] = {}  # by sequence number
-        self._asked: dict[int, NodeId] = {}  # after any redirect
-        self._responders: dict[int, NodeId] = {}
-        self._answered: list[_Probe] = []
+        self.nodes = client.nodes_in_order()
+        self.operations = _operations_of(client)
+        self.links: list[Link] = []  # to and from the nodes
+        self._contact = self.nodes[0] if has_contact else None
+        self._responders: dict[_Probe, NodeId | None] = {}
+        self._detours: set[_Probe] = set()
         client.count = client.arrived = 0
         client.config = replace(client.config, max_in_flight=None, think_min_us=0, think_max_us=0)
         client.follow({})
 
-    def send_round(self, now_us: int, on_probe: Callable[[], None]) -> None:
-        client = self.client
-        if not self._probes:
-            self._choose_operations()
-        for reads, operation in sorted(self._operations.items()):
-            for node in client.nodes_in_order():
-                self._probes[client.asked] = _Probe(reads, client.asked, now_us, node)
-                on_probe()
-                client.submit_scripted(ScriptedRequest((operation,), node))
+    @property
+    def position(self) -> object:
+        """Equal for clients that can now expect the same responses."""
+        links = [(link.kind, link.faults) for link in self.links]
+        return self._contact, self.operations.keys(), links
 
-    def _choose_operations(self) -> None:
-        try:
-            for sequence in range(min(self._requests, OPERATIONS_SEEN)):
-                operation = self.client.operation_of(sequence)
-                reads = is_read(Command(self.client.name, sequence, operation))
-                self._operations.setdefault(reads, operation)
-        except Exception as error:  # noqa: BLE001 - it is a violation if the measured run gets so far
-            raise_if_from_outside(error)
-
-    def note_request(self, sequence: int, node: NodeId) -> None:
-        self._asked[sequence] = node
-
-    def note_reply(self, sequence: int, node: NodeId) -> None:
-        self._responders.setdefault(sequence, node)
-
-    def note_completion(self, sequence: int) -> None:
-        if sequence in self._probes:  # a script may add other requests
-            self._answered.append(self._probes[sequence])
+    def note_answer(self, sent: "_SentProbe") -> None:
+        probe = _Probe(sent.is_read, sent.sent_us, self.nodes.index(sent.node), sent.node)
+        self._responders[probe] = sent.responder
+        if sent.responder != sent.asked and sent.node != self._contact:
+            self._detours.add(probe)
 
     @property
     def best(self) -> _Probe | None:
-        """The earliest answered probe. If its node has forwarded it, one that saves that hop."""
-        first = min(self._answered, default=None)
-        if first is None or not self._is_detour(first):
-            return first
-        responder = self._responders.get(first.sequence)
-        direct = (
-            probe
-            for probe in self._answered
-            if probe.is_read == first.is_read
-            and probe.node == responder == self._responders.get(probe.sequence)
-        )
-        return min(direct, default=first)
-
-    def _is_detour(self, probe: _Probe) -> bool:
-        if self._keeps_first_node and probe.node == self._probes[0].node:
-            return False
-        return self._responders.get(probe.sequence) != self._asked[probe.sequence]
+        """The earliest answered probe, preferably to the user's `first_contact`. If its node has
+        forwarded it, one that saves that hop.
+        """
+        first = min(self._responders, default=None)
+        if first is None:
+            return None
+        alike = sorted(probe for probe in self._responders if probe.is_read == first.is_read)
+        better = [probe for probe in alike if probe.node == self._contact]
+        if first in self._detours:
+            responder = self._responders[first]
+            better += [one for one in alike if one.node == responder == self._responders[one]]
+        return next(iter(better), first)
 
     @property
     def has_server(self) -> bool:
         """Whether a write was answered, or a read if the workload has no writes."""
-        return any(probe.is_read == min(self._operations) for probe in self._answered)
+        return any(probe.is_read == min(self.operations) for probe in self._responders)
 
     @property
     def has_ideal_server(self) -> bool:
         """Whether no further response could give a better probe."""
-        return self._probes[0] in self._answered and not self._is_detour(self._probes[0])
+        ideal = _Probe(min(self.operations), 0, 0, self.nodes[0])
+        return ideal in self._responders and ideal not in self._detours
+
+
+def _operations_of(client: StickyClient) -> dict[bool, Operation]:
+    """Return a client's first write and first read, by whether they read."""
+    found: dict[bool, Operation] = {}
+    try:
+        for sequence in range(min(client.count, OPERATIONS_SEEN)):
+            operation = client.operation_of(sequence)
+            found.setdefault(is_read(Command(client.name, sequence, operation)), operation)
+            if found.keys() == {False, True}:
+                break
+    except Exception as error:  # noqa: BLE001 - it is a violation if the measured run gets so far
+        raise_if_from_outside(error)
+    return found
+
+
+@dataclass
+class _SentProbe:
+    """A probe on its way, and the clients for which it counts."""
+
+    probers: list[_Prober]
+    is_read: bool
+    sent_us: int
+    node: NodeId
+    asked: NodeId | None = None  # after any redirect
+    responder: NodeId | None = None
+
+
+class _FreeReceiver(NamedTuple):
+    """Lets the messages of clients, and those to them, bypass a machine's processor."""
+
+    machine: Machine
+    clients: frozenset[NodeId]
+
+    def receive(self, envelope: SendEvent) -> None:
+        self._pass_on(envelope, self.machine.receive)
+
+    def receive_late(self, envelope: SendEvent) -> None:
+        self._pass_on(envelope, self.machine.receive_late)
+
+    def _pass_on(self, envelope: SendEvent, usual: Callable[[SendEvent], None]) -> None:
+        machine = self.machine
+        is_free = envelope.node in self.clients or machine.name in self.clients
+        takes_time = machine.processor is not None or machine.backlog.slow_us
+        (machine.handle_late if is_free and takes_time and not machine.is_idle else usual)(envelope)
 
 
 class _Search(ABC):
@@ -260,7 +288,7 @@ class _RetrySearch(_Search):
         if pending is None or pending.retries:
             self._probes.pop(name, None)
         else:
-            probe = _Probe(False, sequence, entry.time_us if sequence else 0, entry.to[0])  # noqa: FBT003
+            probe = _Probe(False, entry.time_us if sequence else 0, 0, entry.to[0])  # noqa: FBT003
             self._probes.setdefault(name, probe)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
@@ -275,27 +303,54 @@ class _ProbeSearch(_Search):
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
-        has_contact = cluster.scenario.first_contact not in ANY_CONTACT
-        self._probers = {
-            name: _Prober(client, keeps_first_node=has_contact)
-            for name, client in self._clients.items()
-        }
+        self._probers: dict[NodeId, _Prober] = {}
+        self._sent: dict[RequestId, _SentProbe] = {}
         cluster.trace.observe(Request, self._on_request)
         cluster.trace.observe(Reply, self._on_reply)
         cluster.trace.observe(CompleteEvent, self._on_complete)
-        self._env.call_at(0, self._send_round, None)
+        has_contact = cluster.scenario.first_contact not in ANY_CONTACT
+        for name, client in self._clients.items():
+            self._probers[name] = _Prober(client, has_contact=has_contact)
+        self._env.call_at(0, self._start, None)
 
     def _best_probe(self, client: NodeId) -> _Probe | None:
         return self._probers[client].best
 
-    def _send_round(self, _: None) -> None:
-        now_us = self._env.now
+    def _start(self, _: None) -> None:
+        network, clients = self._cluster.network, frozenset(self._probers)
+        machines = self._cluster.machines
+        network.intercept({name: _FreeReceiver(one, clients) for name, one in machines.items()})
+        for source, targets in network.plan.links.items():
+            for target in targets:
+                if (source in clients) != (target in clients):
+                    link = network.link(source, target)
+                    link.wire = link.occupy_sender = None
+                    self._probers[source if source in clients else target].links.append(link)
+        self._send_round(None)
+
+    def _groups(self) -> list[list[_Prober]]:
+        """Return the clients that are still searching, grouped by position."""
+        positions: list[object] = []
+        groups: dict[int, list[_Prober]] = {}
         for name, prober in self._probers.items():
             machine = self._cluster.machines[name]
             if machine.node is not prober.client:  # it has crashed, and will not wait again
                 prober.is_done = True
             elif not (prober.is_done or machine.is_idle):
-                prober.send_round(now_us, self._cluster.stop_condition.await_request)
+                if (position := prober.position) not in positions:
+                    positions.append(position)
+                groups.setdefault(positions.index(position), []).append(prober)
+        return list(groups.values())
+
+    def _send_round(self, _: None) -> None:
+        now_us = self._env.now
+        for group in self._groups():
+            client = group[0].client
+            for reads, operation in sorted(group[0].operations.items()):
+                for node in group[0].nodes:
+                    self._sent[client.name, client.asked] = _SentProbe(group, reads, now_us, node)
+                    self._cluster.stop_condition.await_request()
+                    client.submit_scripted(ScriptedRequest((operation,), node))
         self._stop_if_done()
         gap_us = max(
             ROUND_MIN_US, self._round_trip_us, min(int(ROUND_GROWTH * now_us), ROUND_MAX_US)
@@ -303,24 +358,27 @@ class _ProbeSearch(_Search):
         self._env.call_at(now_us + gap_us, self._send_round, None)
 
     def _on_request(self, entry: SendEvent) -> None:
-        if prober := self._probers.get(entry.node):
-            prober.note_request(entry.message.command.sequence, entry.to[0])
+        if sent := self._sent.get(request_id(entry.message.command)):
+            sent.asked = entry.to[0]
 
     def _on_reply(self, entry: SendEvent) -> None:
-        if prober := self._probers.get(entry.to[0]):
-            prober.note_reply(entry.message.sequence, entry.node)
+        if sent := self._sent.get((entry.to[0], entry.message.sequence)):
+            sent.responder = sent.responder or entry.node
 
     def _on_complete(self, entry: CompleteEvent) -> None:
-        prober = self._probers.get(entry.node)
-        if prober is None or self._cluster.machines[entry.node].node is not prober.client:
-            return
-        had_server = prober.has_server
-        prober.note_completion(entry.command.sequence)
-        if prober.has_server and prober.has_ideal_server:
+        sent = self._sent.get(request_id(entry.command))  # a script may add other requests
+        if sent and self._cluster.machines[entry.node].node is sent.probers[0].client:
+            for prober in sent.probers:
+                self._note_answer(prober, sent)
+
+    def _note_answer(self, prober: _Prober, sent: _SentProbe) -> None:
+        had_server, now_us = prober.has_server, self._env.now
+        prober.note_answer(sent)
+        if prober.has_ideal_server:
             self._finish(prober)
         elif prober.has_server and not had_server:  # a better probe may just be slower
-            grace_us = max(PERIOD_MIN_US, ROUND_TRIPS * self._round_trip_us, entry.time_us // 2)
-            self._env.call_at(entry.time_us + grace_us, self._finish, prober)
+            grace_us = max(PERIOD_MIN_US, ROUND_TRIPS * self._round_trip_us, now_us // 2)
+            self._env.call_at(now_us + grace_us, self._finish, prober)
 
     def _finish(self, prober: _Prober) -> None:
         prober.is_done = True

@@ -14,6 +14,7 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.sweep import provenance_of, rerun, sweep
 from paxos_des.sweep.provenance import ATTRIBUTE
+from paxos_des.sweep.server_search import with_connections
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 
@@ -98,6 +99,108 @@ def test_no_request_is_lost_or_repeated_however_the_cluster_starts(seed):
     assert table["no_answer_us"][0] <= 1.2e6 * start + 100_000
     if others in ("ignore", "echo"):
         assert repeated_requests(rerun(table, 0)) == 0
+
+
+class Elects(Node):
+    """Elects a leader by majority. The other nodes ignore requests."""
+
+    def on_start(self):
+        self.term, self.votes = 0, 0
+        self.set_timer("election", 0.15, 0.3)
+
+    def on_timer(self, timer):
+        if timer == "election":
+            self.term, self.votes = self.term + 1, 0
+            self.set_timer("election", 0.15, 0.3)
+        elif self.votes:
+            self.set_timer("heartbeat", 0.05)
+        else:
+            return
+        self.send(self.peers, (timer, self.term))
+
+    def on_message(self, sender, message):
+        kind, term = message
+        if term > self.term:
+            self.term, self.votes = term, 0
+            self.send(sender, ("vote", term))
+        if term == self.term and kind != "vote":
+            self.set_timer("election", 0.15, 0.3)
+        elif term == self.term and not self.votes:
+            self.votes = 1
+            self.storage["term"] = term
+            self.cancel_timer("election")
+            self.on_timer("heartbeat")
+
+    def on_request(self, request):
+        if self.votes:
+            self.reply(request)
+
+
+COSTS = [
+    {"receive_cost": "10ms"},
+    {"send_cost": "8ms"},
+    {"receive_cost": "3ms", "send_cost": "3ms", "transport": "ordered"},
+    {"bandwidth": "20kbit/s"},
+    {"receive_cost": "2ms", "disks": "on", "fsync": "20ms"},
+    {"faults": [{"at": "0ms", "slow": "node-*", "amount": "10ms"}]},
+]
+
+
+def found(**keys):
+    scenario = Scenario(client_routing="sticky", early_retries="off", requests=100, **keys)
+    return {one.client: one for one in with_connections(scenario, 0, None).connections}
+
+
+@pytest.mark.parametrize("seed", range(sized(ci=6, full=120)))
+def test_the_search_serves_a_light_load_as_well_as_early_retries_do(seed):
+    pick = Random(seed).choice  # noqa: S311
+    clients = pick([6, 12, 30])
+    keys = BRIEF | COSTS[seed % len(COSTS)] | {"replications": 1, "horizon": "1500ms"}
+    keys |= {"deadline": "800ms", "arrivals": "poisson", "arrival_rate": 20 / clients}
+    keys |= {"protocol": Elects, "clients": clients, "seed": seed}
+
+    ours, theirs = (sweep({}, **keys, **more) for more in ({}, {"early_retries": "on"}))
+
+    assert ours["verdict"][0] == "ok"
+    assert ours["availability"][0] >= theirs["availability"][0]
+
+
+@pytest.mark.parametrize("costs", COSTS, ids=str)
+def test_the_search_does_not_depend_on_the_number_of_clients(costs):
+    alone, crowd = (found(protocol=Elects, clients=clients, **costs) for clients in (1, 20))
+
+    assert len(crowd) == 20
+    assert {(one.node, one.at_us) for one in crowd.values()} == {
+        (one.node, one.at_us) for one in alone.values()
+    }
+
+
+def test_probes_do_not_delay_an_election():
+    costly = found(protocol=Elects, receive_cost="20ms")["client-0"]
+    free = found(protocol=Elects)["client-0"]
+
+    # Two messages, a longer round and a longer margin.
+    assert (costly.node, costly.at_us - free.at_us < 6 * 20_000) == (free.node, True)
+
+
+@pytest.mark.parametrize("cut_off", ["client-0", "client-1"])
+def test_a_client_that_is_cut_off_searches_for_itself(cut_off):
+    faults = [{"at": "0ms", "partition": [[cut_off], ["node-*"]], "duration": "700ms"}]
+
+    connections = found(protocol=Strict, clients=3, faults=faults)
+
+    assert connections.pop(cut_off).at_us >= 700_000
+    assert [one.at_us < 400_000 for one in connections.values()] == [True, True]
+
+
+class Staggered(Node):
+    def on_request(self, request):
+        if self.now > (0.15 if self.name == "node-0" else 0.1):
+            self.reply(request)
+
+
+def test_the_first_contact_is_kept_even_if_another_node_starts_sooner():
+    assert found(protocol=Staggered, first_contact="node-0")["client-0"].node == "node-0"
 
 
 @pytest.mark.parametrize("start", [0, 0.15])
