@@ -40,7 +40,6 @@ from paxos_des.node.runtime.sticky_client import StickyClient
 from paxos_des.scenario.rules import Connection
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import CompleteEvent, SendEvent
-from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Link
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.quorum_time import QuorumTime
@@ -214,25 +213,6 @@ class _SentProbe:
     responder: NodeId | None = None
 
 
-class _FreeReceiver(NamedTuple):
-    """Lets the messages of clients, and those to them, bypass a machine's processor."""
-
-    machine: Machine
-    clients: frozenset[NodeId]
-
-    def receive(self, envelope: SendEvent) -> None:
-        self._pass_on(envelope, self.machine.receive)
-
-    def receive_late(self, envelope: SendEvent) -> None:
-        self._pass_on(envelope, self.machine.receive_late)
-
-    def _pass_on(self, envelope: SendEvent, usual: Callable[[SendEvent], None]) -> None:
-        machine = self.machine
-        is_free = envelope.node in self.clients or machine.name in self.clients
-        takes_time = machine.processor is not None or machine.backlog.slow_us
-        (machine.handle_late if is_free and takes_time and not machine.is_idle else usual)(envelope)
-
-
 class _Search(ABC):
     """Observes the start of a run, at most until clients would have retried anyway."""
 
@@ -319,7 +299,8 @@ class _ProbeSearch(_Search):
     def _start(self, _: None) -> None:
         network, clients = self._cluster.network, frozenset(self._probers)
         machines = self._cluster.machines
-        network.intercept({name: _FreeReceiver(one, clients) for name, one in machines.items()})
+        for name, machine in machines.items():
+            machine.backlog.free_senders = frozenset(machines) if name in clients else clients
         for source, targets in network.plan.links.items():
             for target in targets:
                 if (source in clients) != (target in clients):

@@ -133,6 +133,7 @@ class Elects(Node):
 
     def on_request(self, request):
         if self.votes:
+            self.send(self.peers, ("heartbeat", self.term))  # as if to replicate it
             self.reply(request)
 
 
@@ -156,7 +157,7 @@ def test_the_search_serves_a_light_load_as_well_as_early_retries_do(seed):
     pick = Random(seed).choice  # noqa: S311
     clients = pick([6, 12, 30])
     keys = BRIEF | COSTS[seed % len(COSTS)] | {"replications": 1, "horizon": "1500ms"}
-    keys |= {"deadline": "800ms", "arrivals": "poisson", "arrival_rate": 20 / clients}
+    keys |= {"deadline": "800ms", "arrivals": "poisson", "arrival_rate": 10 / clients}
     keys |= {"protocol": Elects, "clients": clients, "seed": seed}
 
     ours, theirs = (sweep({}, **keys, **more) for more in ({}, {"early_retries": "on"}))
