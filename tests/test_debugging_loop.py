@@ -21,7 +21,10 @@ from paxos_des.paxos import saved_schedule
 from paxos_des.search import Failure, explore, fuzz, replay_failure, shrink
 from paxos_des.testing import assert_fixed, assert_histories_agree, assert_safe, runs, scenarios
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
+    pytest.mark.unbudgeted("main use"),
+]
 SPAWNING = """
 import multiprocessing, sys
 from paxos_des.cli.main import main

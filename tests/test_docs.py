@@ -38,6 +38,8 @@ from paxos_des.scenario.faults import OPTIONS
 from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sweep.plan import PlanFile
 
+pytestmark = pytest.mark.unbudgeted("manual")
+
 pytest_plugins = ["pytester"]
 WITH_EXAMPLES = [name for name, text in DOCS.items() if commands(text) or blocks("python", text)]
 

@@ -15,6 +15,8 @@ from paxos_des import Run, Scenario, simulate
 from paxos_des.scenario.protocol.history import FORGOTTEN, LeaderHistory
 from paxos_des.testing import assert_histories_agree, assert_safe, runs
 
+pytestmark = pytest.mark.unbudgeted("main use")
+
 STABLE = Scenario(
     name="stable",
     acceptors=3,

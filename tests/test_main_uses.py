@@ -8,7 +8,7 @@ from shell import in_process
 
 from paxos_des.testing import SafetyViolation, assert_histories_agree, runs, scenarios
 
-pytestmark = pytest.mark.smoke
+pytestmark = [pytest.mark.smoke, pytest.mark.unbudgeted("main use")]
 BUG = "ignores-accepted-values"
 
 

@@ -7,6 +7,8 @@ from pages import CONFTEST, README, ROOT, assert_current, blocks, follow, type_a
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
+pytestmark = pytest.mark.unbudgeted("manual")
+
 pytest_plugins = ["pytester"]
 LONGER_SEARCH = "paxos-des fuzz my_acceptor.py --max-failures 2 --jobs 1 --out found"
 REPAIRED_ACCEPTOR = """\

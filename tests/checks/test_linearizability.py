@@ -16,7 +16,7 @@ from checks.histories import (
     random_history,
     with_timeouts,
 )
-from sizes import sized
+from sizes import in_parts, sized
 
 from paxos_des.checks.linearizability.checker import Linearizability, check_linearizability
 from paxos_des.checks.linearizability.models import Model
@@ -117,8 +117,9 @@ def assert_is_counterexample(
         assert is_linearizable(with_only(found - {place}), model), (seed, place)
 
 
-def test_search_counterexamples_and_witness_agree_with_brute_force() -> None:
-    assert_agrees_with_brute_force(range(sized(ci=900, full=100_900)))
+@in_parts(ci=250, quality=900, full=100_900)
+def test_search_counterexamples_and_witness_agree_with_brute_force(seeds: range) -> None:
+    assert_agrees_with_brute_force(seeds)
 
 
 def test_they_agree_with_brute_force_if_operations_end_at_their_timeout() -> None:

@@ -414,6 +414,7 @@ class ForgetfulTickets(Tickets):
 OWN = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=2)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("retries", ["on", "off"])

@@ -255,6 +255,7 @@ def test_a_violation_states_only_the_assumption_that_it_relies_on(hint):
     assert "--check safety" in run.explain().split("\n\n")[-2]
 
 
+@pytest.mark.usefixtures("no_fresh_process")
 def test_pytest_shows_the_assumption():
     with pytest.raises(AssertionError, match=r"for all slots.*PromiseMade\(ballot, slot\)"):
         assert_safe(play((0, TWO), (0, X), schedule=()))

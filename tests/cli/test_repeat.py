@@ -46,7 +46,7 @@ OWN = ("--protocol", "counter.py:Counter", "--set", "nemesis=none")
 
 
 @pytest.fixture(autouse=True)
-def _in_a_project(tmp_path, monkeypatch):
+def _in_a_project(tmp_path, monkeypatch, no_fresh_process):  # noqa: ARG001 - a shell repeats them
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
     Path("counter.py").write_text(COUNTER.format(base="Node"))
@@ -118,6 +118,7 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
         assert "; to reproduce it" not in printed
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
 @pytest.mark.parametrize("first", sized(ci=[1001], full=[0, 1001]))
 @pytest.mark.parametrize(
@@ -157,7 +158,8 @@ def test_runs_of_later_rounds_are_repeated(monkeypatch):
     failures = [Failure.load(file) for file in Path("found/not-shrunk").iterdir()]
 
     assert sum(one.found["seed"] > 70 for one in failures) > 2
-    for found in failures:
+    failures.sort(key=lambda one: -one.found["seed"])
+    for found in failures[:: sized(ci=5, full=1)]:
         options = f"--seed {found.found['seed']} --strategy coverage-guided --first-seed 3"
         assert_repeats(f"paxos-des run {' '.join(DUEL)} {options}", found)
 
@@ -176,6 +178,8 @@ def test_a_first_seed_without_effect_is_refused():
     assert_refuses("unknown strategy 'ptc'", in_process("run", "--strategy", "ptc"))
 
 
+@pytest.mark.sampled(every=3)
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize("name", ['it\'s "my" $(run) `x`', "-x", "new\nline\N{NO-BREAK SPACE}"])
 def test_every_place_has_a_command_that_a_shell_understands(name):
     Path(name).mkdir()
@@ -205,6 +209,7 @@ def test_every_place_has_a_command_that_a_shell_understands(name):
         assert_repeats(command, found, in_a_shell)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_after_the_fix_the_commands_end_with_0():
     printed = in_process("fuzz", *OWN, "--seeds", "0:99", *ONE, "--out", "found")[1]
@@ -247,6 +252,7 @@ def test_the_command_of_run_finds_the_failure_beside_another_search():
     assert first_found("found-2").digest in printed
 
 
+@pytest.mark.unbudgeted("main use")
 def test_tests_whose_runs_shrink_to_the_same_one_keep_their_own_files(monkeypatch):
     monkeypatch.setenv("PAXOS_DES_FAILURES", "saved")
     Path("counter.py").write_text(COUNTER.format(base="Node").replace("< 0.3", "< 1"))
@@ -316,6 +322,8 @@ def test_a_sweep_names_the_command_of_its_first_violated_run(is_too_long, monkey
     assert_repeats(command, Failure.of(scenario, run.schedule, run.first_violation.check))
 
 
+@pytest.mark.sampled(every=3)
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     ("out", "protocol"),
     [("below/deep", "counter.py"), ("../beside", "project/counter.py"), ("twin", None)],

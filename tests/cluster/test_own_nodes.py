@@ -683,6 +683,7 @@ def test_an_unknown_name_is_refused_without_listing_the_users_classes() -> None:
     assert "Counter" not in str(refused.value)
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_failure_is_replayed_from_any_folder_and_whatever_the_order_of_sets(
     tmp_path: Path,
 ) -> None:

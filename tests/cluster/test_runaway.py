@@ -212,6 +212,7 @@ def test_shrinking_does_not_lower_the_limits():
     assert not {"event_limit", "handler_cpu_limit_us"} & {*numeric_keys(scenario(nodes.Loop))}
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_sweep_counts_endless_loops_as_violated(tmp_path):
     plan = ["--vary", "nodes=3,5", "--quick", "--out", str(tmp_path)]
     code, out, _ = in_process("sweep", *options("Loop"), *plan)

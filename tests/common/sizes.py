@@ -25,6 +25,12 @@ def seeds(full, ci=4):
     return pytest.mark.parametrize("seed", range(sized(ci=min(ci, full), full=full)))
 
 
+def in_parts(ci, quality, full):
+    """Give a test a range of `seeds`: the first `ci`, and in `make quality` the rest."""
+    rest = pytest.param(range(ci, sized(ci=quality, full=full)), marks=pytest.mark.quality)
+    return pytest.mark.parametrize("seeds", [range(ci), rest], ids=["few", "many"])
+
+
 def combined(*choices):
     """Return all combinations; in CI, only as many as it takes to use each value once."""
     in_turn = islice(zip(*map(cycle, choices), strict=True), max(map(len, choices)))

@@ -107,18 +107,19 @@ def test_a_search_without_contact_warns_and_claims_no_bound():
     assert report.failure_bound == 1
 
 
+@pytest.mark.usefixtures("no_fresh_process")
 def test_the_commands_have_the_rows_also_with_jobs_and_a_journal(tmp_path):
     options = "--protocol", greeting().protocol, "--set", "transport=ordered"
     options += "--set", "nemesis=none", "--set", "horizon=1s", "--set", "params.port=8"
     assert f"no contact   {NONE}" in in_process("run", *options)[1]
-    search = "fuzz", *options, "--strategy", "random-delays", "--jobs", "2", "--out", str(tmp_path)
-    for seeds in (6, 4, 8):
-        _, said, errors = in_process(*search, "--seeds", f"0:{seeds}")
+    search = "fuzz", *options, "--strategy", "random-delays", "--out", str(tmp_path)
+    for seeds, jobs in ((6, 2), (4, 1), (8, 1)):
+        _, said, errors = in_process(*search, "--seeds", f"0:{seeds}", f"--jobs={jobs}")
         assert NONE in said
         assert NONE not in errors
         assert "probability" not in said
         assert f" {3 * seeds} KeyError (test_empty_ok.py" in said
-    document = json.loads(in_process(*search, "--seeds", "0:8", "--json")[1])
+    document = json.loads(in_process(*search, "--seeds", "0:8", "--jobs=1", "--json")[1])
     assert document["confidence"]["failure_probability_max"] is None
 
 

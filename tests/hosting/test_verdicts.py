@@ -1,8 +1,6 @@
 """A run that has not tested its library is never "ok"."""
 
 import asyncio
-import subprocess
-import sys
 import time
 from contextlib import suppress
 from dataclasses import replace
@@ -158,6 +156,7 @@ def test_tolerated_exceptions_are_counted_by_their_line(failing):
     assert f"2 {what}" in in_process("run", "--protocol", scenario.protocol, *options)[1]
 
 
+@pytest.mark.usefixtures("no_fresh_process", "restored_import_path")
 def test_fuzz_adds_up_the_tolerated_exceptions_also_of_its_journal(tmp_path):
     file, what = tmp_path / "late.py", "TimeoutError (late.py, line 7, in on_request)"
     source = ADAPTER.replace(
@@ -167,9 +166,10 @@ def test_fuzz_adds_up_the_tolerated_exceptions_also_of_its_journal(tmp_path):
     options = "--protocol", f"{file}:Sleeper", "--strategy", "random-delays", "--jobs", "1"
     options += "--set", "requests=4", "--set", "clients=1", "--set", "client_retries=off"
     options += "--set", "nemesis=none", "--set", "drop=0", "--set", "duplicate=0"
-    command = [sys.executable, "-m", "paxos_des", "fuzz", *options, "--out", tmp_path / "out"]
+    command = "fuzz", *options, "--out", str(tmp_path / "out")
     for seeds in (16, 9, 10):
-        said = subprocess.check_output([*command, "--seeds", f"0:{seeds}"], text=True)
+        code, said, _ = in_process(*command, "--seeds", f"0:{seeds}")
+        assert code == 0
         assert f" {2 * seeds} {what}" in said
 
 

@@ -13,7 +13,7 @@ from random import Random
 import pytest
 from advice import Command, options_in, settings_advised, subjects_of
 from shell import ROOT
-from sizes import sized
+from sizes import in_parts
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.contact import NO_CONTACT
@@ -254,19 +254,14 @@ def breaches(draw, judge, seeds):
     return found
 
 
-def sizes(quick, ci, full):
-    large = pytest.param(range(quick, sized(ci=ci, full=full)), id="many")
-    return pytest.mark.parametrize("seeds", [pytest.param(range(quick), id="few"), large])
-
-
 @pytest.mark.usefixtures("few_watched_steps")
-@sizes(quick=80, ci=140, full=3_000)
+@in_parts(ci=26, quality=140, full=3_000)
 def test_the_advice_of_a_run_has_its_effect(seeds):
     assert breaches(draw_run, breaches_of_run, seeds) == []
 
 
 @pytest.mark.usefixtures("few_watched_steps")
-@sizes(quick=3, ci=7, full=300)
+@in_parts(ci=2, quality=7, full=300)
 def test_the_advice_of_a_search_has_its_effect(seeds):
     assert breaches(draw_search, breaches_of_search, seeds) == []
 
@@ -346,7 +341,7 @@ def breaches_of_commands(command):
             yield title, f"{printed} shows no violation"
 
 
-@sizes(quick=12, ci=24, full=300)
+@in_parts(ci=4, quality=24, full=300)
 @pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_a_printed_command_does_what_its_title_says(seeds):
     assert breaches(draw_failing, breaches_of_commands, seeds) == []
@@ -374,7 +369,7 @@ def stuck_commands(seeds):
 
 
 @pytest.mark.usefixtures("few_watched_steps")
-@sizes(quick=3, ci=6, full=100)
+@in_parts(ci=2, quality=6, full=100)
 def test_the_command_for_a_stuck_seed_shows_it_and_warns_of_no_key(seeds):
     commands = list(stuck_commands(seeds))
 

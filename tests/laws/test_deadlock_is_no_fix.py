@@ -312,6 +312,7 @@ class GivesUpAfterNack(Leader):
             super().on_message(sender, message)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.usefixtures("few_watched_steps")
 def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

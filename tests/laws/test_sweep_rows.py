@@ -214,7 +214,7 @@ def test_the_interval_of_availability_has_the_exact_probability(kind):
 def test_a_random_order_of_failures_has_an_interval(tmp_path):
     options = (
         "--set 'quorums=grid 2 3' --set acceptors=6 --set failed_acceptors=3 --set failed_at=1s "
-        "--vary failed_order=index,random --replications 30"
+        "--vary failed_order=index,random --replications 30 --no-diagnose"
     )
 
     rows = rows_of(printed(options, tmp_path))

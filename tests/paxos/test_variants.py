@@ -212,6 +212,7 @@ class DeletesPromiseFirst(Acceptor):
         super()._on_accept(sender, accept)
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_lost_promise_is_not_excused_because_no_law_has_noticed_it():
     # Each search is too short for a safety invariant to fail too, and most find nothing.
     searches = (range(first, first + 45) for first in range(500, 3_000, 100))
@@ -258,7 +259,8 @@ def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
 
 
 def test_a_continued_search_tries_only_the_further_seeds_with_safety(tmp_path):
-    command = f"paxos-des fuzz --protocol {SAFE} --max-failures 1 --no-shrink --out found --seeds"
+    command = f"paxos-des fuzz --protocol {SAFE} --max-failures 1 --no-shrink --jobs 1"
+    command += " --out found --seeds"
     type_all(f"```console\n$ {command} 4\n$ {command} 7\n$ {command} 7\n```", tmp_path)
     lines = map(json.loads, (tmp_path / "found/journal.jsonl").read_bytes().splitlines())
     counts = [line["schedules"] for line in lines if line.get("line") == "safety"]

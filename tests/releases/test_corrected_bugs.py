@@ -126,6 +126,7 @@ def save_bug(name):
     return token_of(failure, 10_000)
 
 
+@pytest.mark.unbudgeted("release")
 @pytest.mark.usefixtures("few_similar_runs", "no_fresh_process", "restored_import_path")
 @pytest.mark.parametrize("name", PROTOCOLS)
 @pytest.mark.parametrize("release", ["a1c57829", "9f4b1259", "19f6274b", "92f9d0a2", None])

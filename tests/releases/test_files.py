@@ -23,6 +23,8 @@ from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.sweep.intervals import summarize
 from paxos_des.sweep.provenance import provenance
 
+pytestmark = pytest.mark.unbudgeted("release")
+
 RELEASES = Path(__file__).parent
 FAILURES = [
     ("0139ed0", "paxos"),

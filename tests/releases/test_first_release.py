@@ -27,7 +27,10 @@ from paxos_des.mutants import MUTANTS
 
 OLD = Path(__file__).with_name("343856f")
 DUEL = Scenario.named("duel")
-pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::DeprecationWarning"),
+    pytest.mark.unbudgeted("release"),
+]
 
 
 @pytest.fixture

@@ -34,6 +34,7 @@ def lines_of(name, one):
                 yield f"{name}({at}: {argument.name})"
 
 
+@pytest.mark.unbudgeted("release")
 @pytest.mark.compare
 def test_the_names_of_the_last_release_are_there(tmp_path):
     from checkouts import COMPARED, call_in  # noqa: PLC0415 - a release runs this file, too

@@ -13,7 +13,7 @@ from sizes import sized
 
 from paxos_des import Scenario
 
-pytestmark = pytest.mark.compare
+pytestmark = [pytest.mark.compare, pytest.mark.unbudgeted("release")]
 HERE = Path(__file__).parent
 SCRIPT = HERE / "release_runs.py"
 RULES = {

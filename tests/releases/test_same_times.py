@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from checkouts import COMPARED, SEED, call_in
 
-pytestmark = pytest.mark.compare
+pytestmark = [pytest.mark.compare, pytest.mark.unbudgeted("release")]
 
 SCRIPT = Path(__file__).with_name("drawn_times.py")
 DRAWING = runpy.run_path(str(SCRIPT))

@@ -9,7 +9,7 @@ import pytest
 from checkouts import checkout
 from shell import ROOT
 
-pytestmark = pytest.mark.compare
+pytestmark = [pytest.mark.compare, pytest.mark.unbudgeted("release")]
 RELEASES = ("72a71c61", "8d1b551b")
 CODE = """
 from paxos_des import Node, Request

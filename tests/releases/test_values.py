@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 from shell import in_process
 
+pytestmark = pytest.mark.unbudgeted("release")
+
 
 @pytest.fixture(autouse=True)
 def project(tmp_path, monkeypatch):

@@ -19,6 +19,8 @@ from paxos_des.paxos.stable_proposer import Phase2
 from paxos_des.search import Failure
 from paxos_des.search.failures.tokens import failure_of, token_of
 
+pytestmark = pytest.mark.unbudgeted("release")
+
 OF_PROPOSERS = {
     "start": "", "stop": "", "propose": "command", "on_promise": "sender promise",
     "on_nack": "nack", "resend": "", "value_in": "slot", "current_ballot": "",

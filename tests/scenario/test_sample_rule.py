@@ -131,7 +131,7 @@ def test_a_single_row_that_may_be_a_summary_gets_a_warning(read):
         ("seq rtt ttl\n1 12 56\n2 13 56\n3 56\n", "line 4: "),
         ("Results of test\nsent 100 packets\n", "line 1: .*`column`"),
         ("delay\n-5\n3\n", "line 2: "),
-        ("seq,delay\n1,2\n2,inf\n", "line 3: "),
+        ("seq,delay\n1,2\n2,-inf\n", "line 3: "),
     ],
 )
 def test_a_refusal_names_the_row_or_the_keys(read, text, says):

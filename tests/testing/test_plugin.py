@@ -35,6 +35,7 @@ TESTS = """
 """
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     ("tests", "how"),
     [(2, ()), (1, ("-k", "seed", "-n", "1"))],

@@ -392,7 +392,7 @@ def test_paxos_loses_leaders_only_if_another_one_can_take_over(keys, leaders):
 
 def test_hypothesis_says_if_it_draws_no_fault_that_lasts():
     def check(protocol):
-        @settings(max_examples=30)
+        @settings(max_examples=sized(ci=12, full=30))
         @given(runs(scenarios(protocol=protocol, liveness_deadline="10s", requests=2)))
         def is_live(run):
             assert run.verdict != "violated"
@@ -406,6 +406,7 @@ def test_hypothesis_says_if_it_draws_no_fault_that_lasts():
     assert not check(needing(2))
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_second_bug_does_not_replace_the_failure_of_a_fixed_one(tmp_path, monkeypatch):
     source = (
         "from paxos_des import Node\n"

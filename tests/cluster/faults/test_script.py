@@ -445,6 +445,7 @@ def test_a_hosted_library_takes_steps_but_has_no_timers():
         plain.replace(faults=[{"at": "1ms", "timeout": "node-0"}])
 
 
+@pytest.mark.unbudgeted("main use")
 def test_the_failure_of_a_script_is_shrunk_and_passes_with_the_fix(tmp_path, monkeypatch):
     for name in ("epaxos.py", "sutra.toml"):
         shutil.copy(SUTRA.parent / name, tmp_path)
