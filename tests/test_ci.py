@@ -77,6 +77,7 @@ def marked(kinds, *markers):
     return {name for (_, own), name in kinds.items() if not own.isdisjoint(markers)}
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_ci_runs_every_test_that_is_not_marked_for_a_later_tier(kinds):
     assert selected(kinds, *STAGES) == {*kinds.values()} - marked(kinds, "quality", "nightly")
     assert selected(kinds, "quality") == marked(kinds, "quality") != set()

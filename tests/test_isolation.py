@@ -67,6 +67,7 @@ def test_every_kind_of_failure_is_reported_with_a_command_for_its_file(run_pytes
     assert "2 crashed" in done.stdout
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("options", [["-k", "no_such_name"], ["test_a.py", "test_missing.py"]])
 def test_a_wrong_selection_does_not_pass(run_pytest, options):
     assert run_pytest("--jobs=2", *options).returncode != 0
@@ -96,6 +97,7 @@ def test_exempt(): [burn().communicate(b"\\n") for _ in range(2)]
 """
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("option", "code"), [("--budget", 1), ("--jobs=1", 0)])
 def test_the_cases_and_workers_of_a_function_share_its_budget(run_pytest, tmp_path, option, code):
     (tmp_path / "test_costly.py").write_text(COSTLY)

@@ -11,7 +11,7 @@ from playwright.sync_api import Page
 
 from paxos_des.cluster.run import Run
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 AXE = ROOT / ".cache/axe-core/node_modules/axe-core/axe.min.js"
 

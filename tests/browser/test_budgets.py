@@ -5,7 +5,7 @@ from browser.runs import of_mutant, of_preset
 
 from paxos_des.report.page.page import page_of
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 
 def assert_opens_within(run, open_page, bytes_max):

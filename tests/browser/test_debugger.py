@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 from paxos_des import Node, Scenario, simulate
 from paxos_des.report.page.opened_steps import OPENED_MAX
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 
 def words(text):

@@ -11,7 +11,7 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.errors import printable
 from paxos_des.report.page.page import page_of
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 TEXTS = {
     "markup": "<img src=x onerror=hack()><b>bold</b>",

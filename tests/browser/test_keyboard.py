@@ -6,7 +6,7 @@ import pytest
 from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
 from playwright.sync_api import Page, expect
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 MANY = 200
 

@@ -13,7 +13,7 @@ from report.shrunk_runs import shrunk_run
 from paxos_des import PromiseMade, VoteCast
 from paxos_des.report.charts.drawing import Drawing
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 CUT_OFF = """() => [...document.querySelectorAll("#lanes > div, .row bdi, #charts text")]
   .filter((one) => {

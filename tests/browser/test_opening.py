@@ -19,7 +19,7 @@ from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.report.page import opened_steps
 from paxos_des.report.page.page import page_of
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 MKDOCS = f"""
 from mkdocs.__main__ import cli

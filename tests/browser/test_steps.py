@@ -16,7 +16,7 @@ from paxos_des.report.page import opened_steps
 from paxos_des.report.page.page import page_of
 from paxos_des.sim.choices import Random
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 READ = (Path(__file__).parent / "read_page.js").read_text(encoding="utf-8")
 STEPS = sized(ci=40, full=200)

@@ -9,7 +9,7 @@ from playwright.sync_api import Page, expect
 
 from paxos_des.cluster.run import Run
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
 ROWS = """() => [...document.querySelectorAll("#rows .row")].map((row) => {
   const { top, bottom } = row.getBoundingClientRect();

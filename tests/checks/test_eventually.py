@@ -530,6 +530,7 @@ def preset(name, kind):
     return Scenario.named(name).replace(protocol=kind, liveness_deadline="5s")
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("name", ["own", "lasting"])
 @pytest.mark.parametrize("kind", [Gossip, Register, Counter])
 def test_correct_protocols_converge(kind, name):
@@ -539,6 +540,7 @@ def test_correct_protocols_converge(kind, name):
     assert {(run.verdict, run.verdicts["converged"]) for run in done} == {("ok", "ok")}
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("kind", [Ring, *sized(ci=[*BUGS][:1], full=BUGS)])
 @saved_and_searched

@@ -106,6 +106,7 @@ def event_text(form, one, kind, time):
     }[form]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_a_history_in_each_format_gets_the_verdict_of_brute_force(workload, tmp_path):
     verdicts = set()
@@ -261,6 +262,7 @@ def test_a_function_of_the_user_is_a_model(check):
     assert_refuses("cannot import 'none.py'", check(done("take"), "--model", "none.py:lock"))
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("name", Scenario.names())
 def test_the_history_of_each_built_in_scenario_is_ok(name, check):
     run = simulate(Scenario.named(name), seed=1)

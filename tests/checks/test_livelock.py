@@ -128,6 +128,7 @@ def test_timers_that_differ_in_a_number_count_as_one():
     assert 'timers repeat: ["retry",#] (' in run_of(Retries).first_violation.message
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("protocol", "named"), [(SplitVote, "Campaign ("), (Beacon, "Beat (")])
 def test_a_saved_trace_gives_the_same_message(protocol, named, tmp_path):
     run = run_of(protocol, "trace")

@@ -153,6 +153,7 @@ def test_an_unknown_operation_that_misses_the_log_is_reported_as_unchecked(skips
     assert all("not checked for 'save'" in str(one.message) for one in caught)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("kind", [Server, Saves])
 def test_a_search_says_that_custom_operations_may_be_unchecked(kind):
     options = "--protocol", scenario(kind).protocol, "--set", "nodes=1", "--seeds", "0:1"

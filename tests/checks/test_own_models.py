@@ -86,6 +86,7 @@ def with_outcomes_of(history, known):
     ]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     "seeds",
     [

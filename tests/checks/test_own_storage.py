@@ -207,7 +207,7 @@ def test_a_correct_acceptor_passes_and_its_recovery_is_not_checked(kind, tmp_pat
     assert_trace_agrees(runs[0], tmp_path)
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 @pytest.mark.parametrize("preset", ["small-log", "crashes", "everything"])
 @pytest.mark.parametrize("kind", [*LAYOUTS, Counts, KeepsLog])
 def test_a_correct_role_passes_with_faults(kind, preset, tmp_path):
@@ -217,6 +217,7 @@ def test_a_correct_role_passes_with_faults(kind, preset, tmp_path):
     assert_trace_agrees(run, tmp_path)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("kind", LAYOUTS)
 @pytest.mark.parametrize(
     ("bug", "checks"),

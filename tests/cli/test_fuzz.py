@@ -255,6 +255,7 @@ class Misspelt(Leader):
         raise AssertionError(learned)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     ("words", "answer"),
     [

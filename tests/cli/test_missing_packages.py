@@ -87,6 +87,7 @@ def test_a_package_that_was_never_installed_gets_no_command():
     assert "pip install" not in refusal("replay", "bug.json")
 
 
+@pytest.mark.sampled(every=2)
 def test_an_own_package_is_found_beside_the_protocol():
     Path("below/absent_library").mkdir(parents=True)
     Path("below/absent_library/__init__.py").touch()

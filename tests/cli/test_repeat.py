@@ -303,6 +303,7 @@ def test_arguments_describe_any_scenario():
             assert scenario_of(name, settings, dict(options).get("--protocol")) == wanted
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("is_too_long", [False, True])
 def test_a_sweep_names_the_command_of_its_first_violated_run(is_too_long, monkeypatch):
     if is_too_long:
@@ -348,6 +349,7 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
     )
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("scenario", [(), ("duel",)], ids=["default", "named"])
 def test_the_command_for_an_unknown_schedule_gives_that_schedule(scenario):
     arguments = (*scenario, "--set", "drop=0.6", "--set", "horizon=40ms", "--seeds", "3:40", *ONE)

@@ -163,6 +163,7 @@ def test_a_dict_of_groups_is_short_for_its_classes(place):
         assert json.loads(printed)["digest"] == expected
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     "command", ["explore", "fuzz --seeds 1 --jobs 1", "sweep --vary acceptors=1 --quick --jobs 1"]
 )

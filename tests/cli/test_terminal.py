@@ -17,6 +17,7 @@ COMMANDS = [
 ]  # fmt: skip
 
 
+@pytest.mark.sampled(every=7)
 @pytest.mark.parametrize("columns", [40, 200])
 @pytest.mark.parametrize("arguments", COMMANDS, ids=" ".join)
 def test_output_fits_the_terminal(columns: int, arguments: tuple[str, ...]) -> None:
@@ -33,6 +34,7 @@ def test_output_uses_the_real_width_of_any_terminal(environment):
     assert 100 < max(map(len, lines)) <= 120
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("command", "code", "pages"),
     [

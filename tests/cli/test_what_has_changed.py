@@ -104,6 +104,7 @@ def test_fuzz_tries_the_seeds_of_another_python_again(tmp_path, monkeypatch):
     assert "has changed" in in_process(*command)[2]
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_replay_tells_the_library_from_the_users_code(tmp_path):
     def paxos_des(command, **edits):
         for name, source in FILES.items():

@@ -123,6 +123,7 @@ def test_another_protocol_replaces_one_that_does_not_exist():
         assert replayed("--exact", "--set", "protocol=multi-paxos", file=file)[0] == 0
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("options", [("--protocol", "multi-paxos"), ("--set", "leaders=1")])
 def test_a_change_holds_in_every_run(options):
     assert replayed(*options)[0] == 0

@@ -257,6 +257,7 @@ def test_watched_params_are_an_ordinary_dict_and_change_no_digest():
 IDLE = {"fsync": "1ms", "pump_wait": "1ms"}
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_fuzz_and_sweep_warn_once(jobs):
     from paxos_des.sweep import sweep  # noqa: PLC0415 - it is slow to import

@@ -148,6 +148,7 @@ def search(protocol, **keys):
     return fuzz("own", 4, protocol=protocol, jobs=1, **keys)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize("params", [{"greets": True}, {"after": 150}, {"after": 50, "polls": True}])
 def test_a_search_of_an_idle_protocol_is_unknown_and_its_advice_works(params):
@@ -160,6 +161,7 @@ def test_a_search_of_an_idle_protocol_is_unknown_and_its_advice_works(params):
     assert search(Slow, params=params, **keys).verdict == "ok"
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("after", [3, 0.3])
 def test_a_search_says_if_its_faults_are_too_short_for_the_protocol(after):
     report = search(Slow, params={"after": after})

@@ -24,6 +24,7 @@ def in_repository(monkeypatch):
     monkeypatch.chdir(ROOT)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     ("name", "message"),
     [
@@ -42,6 +43,7 @@ def test_a_saved_failure_occurs_again_and_shows_the_messages_of_its_library(name
     assert run.stats.messages[message] > 0
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     "name",
     [
@@ -136,6 +138,7 @@ def test_pyraftlog_loses_an_entry_without_the_simulator_until_it_is_repaired(rep
     assert "missing []" in output_of("experiments/pyraftlog/confirm.py", env=repaired)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("bugs", "verdicts"), [("A", "ok violated"), ("AB", "ok ok")])
 def test_each_failure_of_pysyncobj_passes_once_its_bug_is_repaired(tmp_path, bugs, verdicts):
     repairs = [("syncobj.py", REPAIRS_OF_PYSYNCOBJ[bug]) for bug in bugs]

@@ -118,7 +118,7 @@ def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety
     assert report.never_reached == []
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.sampled(every=18)
 @each_of(CONFORMING)
 def test_any_other_optimisation_fires_and_passes_safety(pair):
     report = search(pair.keys(pair.safe), SEEDS, pair.checks)
@@ -127,7 +127,7 @@ def test_any_other_optimisation_fires_and_passes_safety(pair):
     assert not any(report.skipped[law] == report.schedules for law in LAWS)
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.sampled(every=12)
 @each_of(CONFORMING)
 def test_any_other_optimisation_breaks_no_classic_rule(pair):
     """So few seeds may miss a mark, so the verdict may be "unknown"."""

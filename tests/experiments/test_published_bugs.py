@@ -49,6 +49,7 @@ def test_a_script_breaks_viewstamped_replication_only_as_it_was_published(name):
         assert (run.verdict, run.stats.answered) == ("ok", 2)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("preset", ["own", "lasting"])
 def test_viewstamped_replication_passes_a_search(preset):
     report = fuzz(Scenario.named(preset).replace(**VIEWSTAMPED), range(sized(ci=20, full=2000)))
@@ -56,6 +57,7 @@ def test_viewstamped_replication_passes_a_search(preset):
     assert (report.verdict, report.unknown) == ("ok", 0)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("bug", FIXES)
 def test_the_correct_protocol_passes_the_search_for_its_bug(bug):
     correct = Scenario.named("own").replace(**bugs_named(bug)[0].keys, **FIXES[bug])
@@ -71,6 +73,7 @@ def test_a_setting_that_would_hide_the_bug_does_not_pass(keys, says):
     assert says in simulate(Scenario(**keys, nodes=3), seed=0).first_violation.message
 
 
+@pytest.mark.unbudgeted("manual")
 @pytest.mark.parametrize("folder", ["epaxos", "raft-membership"])
 def test_the_commands_of_a_page_show_the_failure_and_its_fix(folder, tmp_path):
     for needed in ("raft", folder):

@@ -50,6 +50,7 @@ def with_faults(kind, kinds, **disk_faults):
     )
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(
     ("wrong", "right", "kinds", "disk_faults", "words"),
     [
@@ -72,6 +73,7 @@ def test_a_mistake_is_found_and_shrunk_and_its_twin_passes(wrong, right, kinds, 
     assert simulate(mended, schedule=small.schedule).first_violation is None
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("right", [logs.Appends, logs.WritesAgain, logs.Segments])
 def test_correct_logs_survive_all_faults_of_files(right):
     scenario = with_faults(right, ["crash", "power-loss", "fsync-fails"], torn=0.9, lost_names=0.5)
@@ -99,6 +101,7 @@ def test_the_advice_to_add_a_loss_of_power_keeps_the_other_kinds(kinds):
     assert advised.fault_kinds == {*scenario.fault_kinds, "power-loss"}
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("kinds", "off"),
     [(["crash"], ["fsync-fails and power-loss"]), (["power-loss", "fsync-fails"], [])],

@@ -125,6 +125,7 @@ def simulated_calls(seeds, kind):
     return found
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["TCP", "UDP"])
 def test_drawn_calls_give_the_same_results(kind):
     simulated = simulated_calls(range(150), kind)

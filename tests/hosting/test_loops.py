@@ -36,6 +36,7 @@ def real_results():
     return ast.literal_eval(subprocess.check_output(command, text=True))  # noqa: S603
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("members", [{}, {"shuffles_tasks": True}, {"threads": True}], ids=str)
 @pytest.mark.filterwarnings("ignore:.*shuffles_tasks has no effect")
 def test_programs_give_the_same_results_as_in_plain_python(real_results, monkeypatch, members):

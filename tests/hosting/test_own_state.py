@@ -142,6 +142,7 @@ OWN = {
 }
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("what", OWN)
 def test_what_a_node_changes_in_the_standard_library_is_its_own(host, what):
     assert_passes_twice(host, *OWN[what])

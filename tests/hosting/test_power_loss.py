@@ -133,6 +133,7 @@ def after(fault, steps, done, seed, disk_faults):
     return first
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(
     ("fault", "disk_faults"),
     [("crash", FAULTS), ("power-loss", {}), ("power-loss", {"torn": 0.8}), ("power-loss", FAULTS)],

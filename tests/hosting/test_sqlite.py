@@ -166,6 +166,7 @@ def test_a_reply_before_a_durable_commit_is_found_and_its_twin_passes(kind, wron
     assert simulate(counting([kind], **right), schedule=run.schedule).first_violation is None
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("pragmas", "kinds"),
     [

@@ -36,6 +36,7 @@ def stalls_of(run):
     return [one for one in run.trace if one.get("action") == "stall"]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("race", "after", "sentence"),
     [

@@ -13,6 +13,7 @@ from contextlib import suppress
 
 import pytest
 from programs import outcome, scenario_of
+from sizes import sized
 
 from paxos_des import Program, simulate
 from paxos_des.cluster.untested import UntestedWarning
@@ -141,6 +142,7 @@ def system_choices(schedule):
     return [describe(one) for one in schedule if one.key.kind == "system"]
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(
     ("kind", "twin", "keys", "words"),
     [
@@ -495,7 +497,8 @@ def test_the_bytes_of_each_connection_arrive_once_and_in_order():
         named = [data for data in received if len(data) >= 10]
         assert all(sent[bytes(data[2:10])].startswith(data) for data in named)
         assert len({bytes(data[2:10]) for data in named}) == len(named) > 0
-        assert simulate(scenario, schedule=run.schedule).digest == run.digest
+        if seed < sized(ci=2, full=12):
+            assert simulate(scenario, schedule=run.schedule).digest == run.digest
         used |= {one.key.what.split('"')[3] for one in run.schedule if one.key.kind == "system"}
     ends = {"normal-end", "silent-end"}
     assert used == {"overtake", "join", "split", "split-start", "split-end", *ends}

@@ -120,6 +120,7 @@ def found_by(**options):
     return [(one.failure.message, one.failure.schedule) for one in report.bugs]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("method", ["fork", "spawn"])
 def test_workers_find_the_same_failure(method):
     expected = found_by()
@@ -127,6 +128,7 @@ def test_workers_find_the_same_failure(method):
         assert found_by(executor=pool) == expected != []
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.extras
 def test_a_sweep_on_the_threads_of_a_dask_worker_gives_the_same_table():
     distributed = pytest.importorskip("distributed", reason="only slow tests have it")
@@ -139,6 +141,7 @@ def test_a_sweep_on_the_threads_of_a_dask_worker_gives_the_same_table():
         assert sweep(**plan, executor=client.get_executor()).equals(sweep(**plan))
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")  # nodes work alone
 def test_hypothesis_finds_a_race_and_passes_the_careful_library():
     def check(strategy, examples):
@@ -150,6 +153,7 @@ def test_hypothesis_finds_a_race_and_passes_the_careful_library():
     check(scenarios(protocol=f"{ADAPTER}:Swaps", params={"careful": 1}), sized(ci=5, full=20))
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")  # likewise
 def test_the_state_machine_finds_a_deadlock_and_passes_the_careful_library():
     def check(careful, examples):

@@ -397,6 +397,7 @@ class Listens(Node):
 """
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", ["greets.py:Greets", "a=greets.py:Greets,b=greets.py:Listens"])
 def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name):
     Path("greets.py").write_text(TAKES_NO_REQUESTS, encoding="utf-8")
@@ -408,6 +409,7 @@ def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name)
     assert "stuck" not in found.with_words("--set", "requests=0").text
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 @pytest.mark.parametrize("search", [(), ("lasting",)], ids=["scripted crash", "drawn faults"])
 def test_after_the_advice_to_declare_nodes_needed_a_saved_stall_is_called_obsolete(search):

@@ -95,6 +95,7 @@ def ends_to_try(runs):
     return sorted({*range(1, 7), *others, *range(runs - 14, runs + 1, 3)})
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_search_has_a_true_report_wherever_its_time_ends(clock, tmp_path):
     def search(folder, *options):
         out = ("--out", str(tmp_path / folder))
@@ -142,6 +143,7 @@ def test_shrink_keeps_a_failure_wherever_its_time_ends(clock, tmp_path):
         assert code or Failure.load(json.loads(printed)["file"]).replay().verdict == "violated"
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_continued_search_never_makes_a_saved_failure_larger(clock, tmp_path):
     def size_after(runs):
         clock.runs, clock.late_from = 0, runs
@@ -257,6 +259,7 @@ def test_a_run_of_a_search_ends_at_its_first_violation(keys):
     assert (failure.check, failure.time_us) == found
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("protocol", [RaisesAtStart, DisagreesAtStart])
 def test_a_violation_at_the_start_is_saved_and_shrunk_without_a_long_run(protocol, monkeypatch):
     ends_us, finish = [], Simulation.finish

@@ -145,6 +145,7 @@ def in_each_circumstance(test):
     return numbers(test)
 
 
+@pytest.mark.sampled(every=5)
 @in_each_circumstance
 def test_a_fix_that_stops_after_a_lost_message_is_not_ok_and_the_seed_shows_it(number):
     keys, random = drawn_keys(number)
@@ -159,6 +160,7 @@ def test_a_fix_that_stops_after_a_lost_message_is_not_ok_and_the_seed_shows_it(n
     assert simulate(old, seed=stuck.seed).verdicts["liveness"] != "violated"
 
 
+@pytest.mark.sampled(every=5)
 @in_each_circumstance
 def test_a_fix_that_is_only_slower_is_ok(number):
     keys, random = drawn_keys(number)
@@ -169,6 +171,7 @@ def test_a_fix_that_is_only_slower_is_ok(number):
     assert replayed.verdict == "ok", replayed.reason
 
 
+@pytest.mark.sampled(every=3)
 @in_each_circumstance
 def test_a_fix_may_wait_for_ever_in_other_seeds_if_the_old_code_did(number):
     keys, random = drawn_keys(number)
@@ -208,6 +211,7 @@ def test_a_deadline_that_only_the_search_has_added_does_not_judge_a_fix():
     assert replayed.verdict == "ok", replayed.reason
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("note", [None, 3, {"seeds": 10**9}, {"stuck": "all"}])
 def test_without_a_readable_note_stuck_seeds_are_counted_but_decide_nothing(note):
     failure = with_fix(failure_of({}), resend=0)
@@ -225,6 +229,7 @@ def test_a_user_can_say_that_progress_is_not_needed():
     assert (progress.stuck, progress.is_judged) == (None, False)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("stuck", "is_stuck"), [([], True), ([1, 4, 8, 9, 15, 21, 22], False)])
 def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
     note = {"seeds": 25, "stuck": stuck, "undecided": []}
@@ -236,6 +241,7 @@ def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
     assert (progress.stuck is not None) == is_stuck, progress
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("unanswered", "expected"), [(0, "unknown"), (300, "ok")])
 def test_the_schedules_before_a_failure_count_in_place_of_short_runs(unanswered, expected):
     found = {SCHEDULES_BEFORE: {"all": 1_000, "unanswered": unanswered}}
@@ -269,6 +275,7 @@ def test_the_command_says_why_progress_is_not_judged(tmp_path):
     assert document["progress"].startswith("not checked: ")
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("setting", "code"), [("horizon=3s", 3), ("requests=20", 0)])
 def test_the_note_is_about_the_scenario_that_was_searched(setting, code, tmp_path):
     with_fix(failure_of({}), resend=0).save(file := tmp_path / "bug.json")
@@ -333,6 +340,7 @@ def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path
     assert in_process(*replay, f"{__name__}:VotesAgainLate")[0] == 0
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("fix", [VotesOnce, GivesUpAfterNack])
 def test_a_failure_without_a_note_is_compared_with_correct_paxos(fix):
     failure = without_note(Failure.load(saved_schedule("ignores-accepted-values")))
@@ -388,6 +396,7 @@ HARDSHIPS = (
 )
 
 
+@pytest.mark.sampled(every=6)
 @draws()
 def test_a_correct_variant_of_paxos_is_never_stuck_where_it_rightly_waits(number):
     keys = {"acceptors": 3, "leaders": 2, "clients": 2, "requests": 4, "drop": 0.1}

@@ -259,6 +259,7 @@ def built_in_acceptors():
                 yield pytest.param(by_summary[summary], kind, id=by_summary[summary])
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("name", "kind"), [*built_in_acceptors()])
 @settings(max_examples=sized(ci=3, full=30))
 @given(edits=some_edits)

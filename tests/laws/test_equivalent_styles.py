@@ -116,6 +116,7 @@ def in_init(*lines):
     return "class Member(Base):\n def __init__(self):\n  " + "\n  ".join(lines)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("place", "name"), [*product(range(len(PLACES))[::-1], FUNCTIONS)])
 def test_a_check_finds_the_bug_and_passes_the_fix_in_any_style(define, name, place):
     styles = [*product(HANDLERS, FUNCTIONS[name], DECORATORS)]
@@ -337,6 +338,7 @@ ON_INSTANCE = {
 }
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize("check", ON_INSTANCE)
 def test_the_failure_of_an_instance_check_is_shrunk_and_replayed(define, check):

@@ -133,6 +133,7 @@ def traces_of_search(keys, seeds):
         yield list(simulate(attempt.scenario, schedule=attempt.schedule(), record="trace").trace)
 
 
+@pytest.mark.sampled(every=35)
 @pytest.mark.parametrize("name", cases(""))
 @pytest.mark.parametrize(("protocol", "node"), [("multi-paxos", "acceptor-0"), (Gossip, "node-0")])
 def test_no_run_of_the_default_search_undoes_a_key(protocol, node, name):

@@ -76,6 +76,7 @@ def without_command(summary):
     return summary.splitlines()[:-1]
 
 
+@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(
     "use",
     [
@@ -109,6 +110,7 @@ def test_each_name_of_a_scenario_gives_the_same(use):
         assert others == [first] * len(others)
 
 
+@pytest.mark.sampled(every=7)
 @pytest.mark.parametrize(
     "use",
     [
@@ -157,6 +159,7 @@ HISTORIES = {
 """By exit code, the worst first."""
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("worst", [2, 0, 1, 3])
 def test_of_several_files_the_worst_counts(worst):
     codes = list(HISTORIES)[worst:]
@@ -171,6 +174,7 @@ def test_of_several_files_the_worst_counts(worst):
     assert [line.split(":")[0] for line in printed.splitlines()[:-2]] == sorted(names)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_a_folder_of_fuzz_stands_for_its_failures():
     report = in_process("fuzz", BUG, "--seeds", "2", "--jobs", "1", "--out", "found", "--json")[1]
@@ -245,6 +249,7 @@ def test_draws_that_do_not_fit_are_skipped():
     assert found == {(3, 3), (4, 3), (4, 4)}
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("wrap", [runs, lambda it: it])
 @pytest.mark.parametrize(
     ("failed", "says"),

@@ -70,6 +70,7 @@ def test_a_sweep_without_late_requests_runs_only_its_seeds(is_saved, simulated, 
     assert {seed for _, seed in simulated} == {7}
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("diagnose", [True, False])
 @pytest.mark.parametrize(
     "keys",

@@ -148,6 +148,7 @@ def test_hypothesis_does_not_vary_a_run_that_our_shrinker_takes():
     assert run_of.call_count - draws_at_failures[0] <= 5
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("order", [1, -1])
 def test_hypothesis_still_shrinks_what_is_drawn_beside_a_run(order):
     numbers = []

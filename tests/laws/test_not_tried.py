@@ -65,6 +65,7 @@ def test_one_fault_does_not_hide_that_no_node_has_restarted(keys):
     assert {"restarts", "per-slot phase 1"} <= named_in(report)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("protocol", ["multi-paxos", Raft])
 def test_the_default_search_has_what_the_advice_promises(protocol):
     calm = fuzz(Scenario(protocol=protocol, requests=2), 2, strategy="random-delays")

@@ -67,6 +67,7 @@ def test_each_unknown_check_has_a_reason_that_is_true_of_the_trace():
     assert len(seen) >= 7, seen
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.usefixtures("few_watched_steps")
 @draws()
 def test_run_prints_the_reasons_that_fuzz_prints(number):
@@ -109,6 +110,7 @@ def test_check_prints_the_reasons_of_the_run_that_made_a_trace(number, tmp_path)
         assert "`run` says" in reason if check in own_reasons(run) else is_same
 
 
+@pytest.mark.sampled(every=2)
 @draws()
 def test_the_warning_about_eventually_has_the_reason_of_the_check(number):
     run = unknown_run(number, own_reasons)
@@ -188,6 +190,7 @@ def test_a_sweep_prints_the_reason_of_a_run(tmp_path):
     assert reason in " ".join(in_process(*words)[1].split())
 
 
+@pytest.mark.sampled(every=5)
 @draws()
 def test_a_sweep_of_any_scenario_prints_the_reasons_of_its_run(number, tmp_path):
     run = unknown_run(number, lambda run: run.client_history)
@@ -245,6 +248,7 @@ def test_a_property_that_passes_warns_of_a_check_that_never_decides(number):
         assert run.reasons[check] in said
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("number", range(4))
 def test_a_property_that_fails_notes_the_reason(number):
     reasons = []

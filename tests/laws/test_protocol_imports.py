@@ -91,6 +91,7 @@ def test_an_import_error_is_the_one_that_python_would_raise(stem, line, says):
     assert verdict(file) == "ok"
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("seed", range(sized(ci=12, full=300)))
 @pytest.mark.filterwarnings("ignore:Member .* from an old version")
 def test_edits_imports_and_reloads_never_run_the_wrong_code(seed):

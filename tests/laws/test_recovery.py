@@ -114,6 +114,7 @@ def crashes(*numbers, protocol=Member, **keys):
     return Scenario(protocol=protocol, requests=1, faults=faults, **keys)
 
 
+@pytest.mark.sampled(every=2)
 @draws()
 def test_a_majority_stays_up_also_in_a_replay_in_which_recovery_takes_longer(number):
     run = simulate(draw(number), seed=number, record="trace")
@@ -224,6 +225,7 @@ def test_a_run_without_answers_says_if_its_timers_were_not_drawn(seed, up_to):
     assert ("minimum of their range" in reason) == (seed is None and up_to is not None)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 @pytest.mark.parametrize("wrong", [Deaf, Unreported])
 def test_a_shrunk_failure_passes_with_the_fix(wrong, tmp_path):

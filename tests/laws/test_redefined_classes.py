@@ -82,6 +82,7 @@ def test_a_class_that_was_already_superseded_is_not_taken_for_fixed(define):
     assert replay_failure(simulate(Scenario(protocol=old))).verdict == "violated"
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_a_sweep_tells_an_old_class_from_the_new_one(define, jobs):
     cases = {verdict: {"protocol": define(verdict)} for verdict in VALUES}

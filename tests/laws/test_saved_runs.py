@@ -69,6 +69,7 @@ def test_of_two_violations_the_one_that_ends_the_run_is_saved():
     assert_is_saved(run)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", one_per_check(MUTANTS))
 def test_a_run_of_each_built_in_bug_is_saved(name):
     assert_is_saved(replay(name))
@@ -108,6 +109,7 @@ def test_the_run_of_each_strategy_is_saved(strategy):
     assert (replayed["digest"], replayed["violations"]) == (ran["digest"], ran["violations"])
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     ("choices", "file"),
     combined(

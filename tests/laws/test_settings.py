@@ -109,6 +109,7 @@ def breaches(observe, command, keys, seed=0):
             yield f"{key} has an effect: {keys}, seed {seed}"
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(
     ("command", "count"),
     [
@@ -266,6 +267,7 @@ def replay(name, keys):
     return (document["digest"], document["verdicts"]), notes
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("count", [8, sized(ci=60, full=600)])
 def test_replay_names_exactly_the_settings_that_leave_its_run_as_it_is(count):
     names = [name for name, one in MUTANTS.items() if one.check == "agreement"]

@@ -165,6 +165,7 @@ def with_late_requests(seed):
     return SPARSE.replace(**troubles[seed % len(troubles)], **pick(clients))
 
 
+@pytest.mark.sampled(every=4)
 @seeds(30, ci=10)  # one for each trouble
 def test_late_by_timeout_is_what_each_seed_gains_and_advice_keeps_its_promise(seed):
     scenario, settings = with_late_requests(seed), {"seed": seed, "replications": 3}
@@ -206,6 +207,7 @@ def assert_promise_is_kept(sentence, before, after):
             assert runs["no_answer_us"].max() == pytest.approx(promised_us, rel=0.01)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     ("keys", "cause"),
     [
@@ -236,6 +238,7 @@ def test_a_sweep_names_the_timer_that_late_requests_waited_for(keys, cause):
         assert_promise_is_kept(sentence, table, swept(followed(sentence, scenario, {})[0])[0])
 
 
+@pytest.mark.sampled(every=3)
 @seeds(6)
 def test_a_timer_is_named_although_repeated_requests_would_do_its_work(seed):
     pick = Random(seed).choice
@@ -294,6 +297,7 @@ def test_a_point_has_no_mean_if_a_repetition_is_given_up(monkeypatch):
     assert re.fullmatch(r"late by timeout is not known: .* is abandoned because .*", sentence)
 
 
+@pytest.mark.sampled(every=2)
 @seeds(6)
 def test_a_second_run_that_violates_a_check_gives_no_gain_but_a_warning(seed):
     protocol, check = [(CountsRetries, "linearizability"), (FailsOnRetries, "no-exceptions")][
@@ -313,6 +317,7 @@ def test_a_second_run_that_violates_a_check_gives_no_gain_but_a_warning(seed):
     assert sentence.endswith(f"seed {short['seed'][is_violated].min()} violates {check}")
 
 
+@pytest.mark.sampled(every=2)
 @seeds(6)
 def test_dead_runs_hide_no_warning_about_the_others(seed):
     keys, cause = [
@@ -331,6 +336,7 @@ def test_dead_runs_hide_no_warning_about_the_others(seed):
     assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("keys", "vary", "end"),
     [
@@ -361,6 +367,7 @@ def test_advice_says_which_verdicts_it_makes_unknown(monkeypatch):
     assert sentence.endswith("%, but the verdict of seeds 0, 2 is then unknown)")
 
 
+@pytest.mark.sampled(every=2)
 @seeds(24)
 def test_advice_brings_a_late_fault_into_the_measured_time(seed):
     pick = Random(seed).choice
@@ -458,6 +465,7 @@ def test_a_backlog_is_not_called_start_up_after_the_first_answer(seed):
         assert next(one["time_us"] for one in trace if one["event"] == "complete") >= warm_up_us
 
 
+@pytest.mark.sampled(every=2)
 @seeds(3)
 def test_a_stationary_start_has_the_share_of_time_down_of_a_long_run(seed):
     random = Random(seed)
@@ -484,6 +492,7 @@ def printed(options, out):
     return pd.read_parquet(document["table"]), " ".join(document["warnings"])
 
 
+@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(
     "source", ["", "steady", "--scenario steady --plot", "{folder}/plan.toml", "{folder}/keys.toml"]
 )
@@ -547,6 +556,7 @@ def test_a_reason_that_holds_in_every_row_names_no_row(tmp_path):
     assert "There is no availability, throughput or latency: requests is 0." in said
 
 
+@pytest.mark.sampled(every=2)
 @seeds(8)
 def test_the_advised_fault_fails_the_primary_in_the_measured_time(seed, tmp_path):
     pick = Random(seed).choice
@@ -565,6 +575,7 @@ def test_the_advised_fault_fails_the_primary_in_the_measured_time(seed, tmp_path
     assert (table["primary_failed"][0], table["availability"][0] < 1) == (1, True)
 
 
+@pytest.mark.sampled(every=2)
 @seeds(4)
 def test_open_arrivals_keep_requests_coming_in_an_outage(seed, tmp_path):
     think = ["", "--set think_max=20ms", "--set think_min=20ms --set think_max=20ms"][seed % 3]

@@ -141,6 +141,7 @@ def test_a_sweep_without_a_client_names_it():
         swept(REGIONS.replace(faults=[CRASH]), warm_up="1s")
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("horizon", ["3s", "4300ms"])
 @pytest.mark.parametrize(
     "limits",
@@ -163,6 +164,7 @@ def test_a_queue_that_grows_is_blamed_on_its_limit_and_not_on_the_run(limits, ho
     assert table["burst_bias"][0] == 0
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     "keys",
     [

@@ -178,6 +178,7 @@ def quorum_system(kind, random):
     return kind, size, *(list(combinations(range(size), one)) for one in (first, second))
 
 
+@pytest.mark.sampled(every=3)
 @seeds(10)
 @pytest.mark.parametrize("kind", ["majority", "flexible", "grid"])
 def test_a_run_is_available_exactly_if_its_quorums_are_up(kind, seed):
@@ -195,6 +196,7 @@ def test_a_run_is_available_exactly_if_its_quorums_are_up(kind, seed):
         assert row.availability == row.quorum_up == is_up, (quorums, down)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("kind", ["majority", "flexible", "grid"])
 def test_the_interval_of_availability_has_the_exact_probability(kind):
     quorums, size, _, second = quorum_system(kind, Random(1))
@@ -222,6 +224,7 @@ def test_a_random_order_of_failures_has_an_interval(tmp_path):
     assert [one["availability"] for one in rows] == ["0.0%", "50.0% (31.3-68.7)"]  # exactly: 60 %
 
 
+@pytest.mark.sampled(every=2)
 @seeds(30)
 def test_text_json_and_table_agree_and_chance_has_an_interval(seed, tmp_path):
     pick = Random(seed).choice
@@ -289,6 +292,7 @@ def assert_agree(row, point, runs):
             assert len(set(runs[name])) == 1
 
 
+@pytest.mark.sampled(every=2)
 @seeds(4)
 def test_a_row_with_dead_and_healthy_runs_reads_right(seed, tmp_path):
     """The numbers are those of the traces. A run without a quorum answers nothing."""
@@ -408,6 +412,7 @@ def test_a_sweep_that_spares_the_primary_says_how_to_fail_it(tmp_path):
     assert "never" not in then
 
 
+@pytest.mark.sampled(every=2)
 @seeds(3)
 def test_different_protocols_state_their_numbers_of_nodes(seed, tmp_path):
     nodes, acceptors = Random(seed).sample(range(2, 8), 2)

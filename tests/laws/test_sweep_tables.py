@@ -49,6 +49,7 @@ def lines_of(axes):
     return [one for one in axes.lines if one.get_linestyle() != "None"]
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("seed", range(sized(ci=len(WAYS), full=15)))
 def test_a_table_knows_its_varied_keys(seed):
     random = Random(seed)

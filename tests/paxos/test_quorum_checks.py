@@ -211,6 +211,7 @@ def lasting(leaves, seed):
     )
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("leaves", [["deaf"], ["one-link", "crash"], STATES], ids="-".join)
 def test_only_with_the_key_does_paxos_survive_all_lasting_faults(leaves):
     def verdicts(**keys):

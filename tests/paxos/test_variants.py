@@ -167,6 +167,7 @@ def test_a_failing_run_that_breaks_a_law_needs_no_second_search():
     assert (safety.seed, safety.message) == (bug.report.seed, bug.failure.message)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("checks", [(), ("--check", "safety")])
 def test_a_run_that_breaks_a_law_is_the_whole_answer(checks):
     words = "fuzz", "--protocol", f"{__name__}:ForgetsVotes", "--max-failures", "1", "--jobs", "1"

@@ -76,6 +76,7 @@ def test_a_vote_that_a_crash_destroyed_is_marked() -> None:
     assert lost == [("(1, 1)", "acceptor-2")]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", sorted({*Scenario.names()} - {"own"}))
 def test_nothing_is_said_to_be_wrong_in_a_run_of_the_correct_protocol(name: str) -> None:
     scenario = Scenario.named(name)
@@ -86,6 +87,7 @@ def test_nothing_is_said_to_be_wrong_in_a_run_of_the_correct_protocol(name: str)
     assert not re.findall("violated|second value|reused ballot|no longer has its vote", text)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("mutant", ["accept-below-promise", "nack-as-promise", "volatile-promise"])
 def test_without_any_one_of_its_faults_a_failure_does_not_happen(mutant: str) -> None:
     failure = failure_of(mutant)
@@ -137,6 +139,7 @@ def test_a_notebook_shows_a_short_run_in_a_frame_and_describes_a_long_one() -> N
     assert "run.timeline(" in long._repr_html_()
 
 
+@pytest.mark.unbudgeted("main use")
 def test_any_attribute_of_a_node_can_be_shown() -> None:
     run = simulate(Scenario(protocol=Odd, nodes=1))
     ((_, state),) = tell(run).states["node-0", None][-1:]

@@ -121,6 +121,7 @@ def test_each_key_that_an_error_suggests_works(key):
         )
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("command", ["run", "fuzz --seeds 1 --jobs 1 --no-shrink", "explore"])
 def test_each_command_runs_that_many_acceptors(command):
     def code(acceptors):

@@ -42,6 +42,7 @@ RESTARTS = OWN.replace(
 )
 
 
+@pytest.mark.sampled(every=6)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", one_per_check(MUTANTS))
 def test_a_stored_failure_is_explained_and_passes_with_its_twin(name):
@@ -80,6 +81,7 @@ def steps_that_get_delayed_messages(run):
                 yield arrival
 
 
+@pytest.mark.sampled(every=16)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", one_per_check(MUTANTS))
 @saved_and_searched
@@ -89,7 +91,7 @@ def test_a_mutant_is_found_and_passes_after_its_fix(find, name):
     assert_needs_its_bug(find(bug, first_seed), bug.twin)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=9)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", sized(ci=MISTAKES_OF_EACH_PROTOCOL, full=MISTAKES))
 @saved_and_searched
@@ -99,7 +101,7 @@ def test_a_mistake_is_found_and_passes_after_its_fix(find, name):
     assert_needs_its_bug(find(bug), bug.twin)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=6)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("first_seed", sized(ci=[0], full=[0, 1_000_000, 2_000_000]))
 @pytest.mark.parametrize("kind", one_per(lambda kind: kind.__base__, STALLS))
@@ -223,6 +225,7 @@ def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
     assert_needs_its_bug(small, Gossip)
 
 
+@pytest.mark.unbudgeted("main use")
 def test_hypothesis_shows_a_stall_that_passes_after_the_fix(monkeypatch):
     # In CI, Hypothesis does not shrink first. The example that it shows is still shrunk by us.
     monkeypatch.setattr(strategies, "SHRINK_SECONDS", sized(ci=0, full=strategies.SHRINK_SECONDS))

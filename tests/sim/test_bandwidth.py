@@ -209,6 +209,7 @@ BUGS = [
 ]
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("bug", BUGS, ids=["overtaken", "restarted", "elections"])
 @saved_and_searched

@@ -47,6 +47,7 @@ def test_a_damaged_file_is_read_or_refused(name, tmp_path):
     assert {is_accepted(name, seed, tmp_path / "file") for seed in range(100)} == {True, False}
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("command", ["fuzz duel --seeds 0:3 --out found", "replay ballot-reuse"])
 def test_files_are_read_and_written_without_what_only_posix_has(command, tmp_path):
     script = (

@@ -207,6 +207,7 @@ CUT = {"at": "500ms", "cut": ["client-0", "*"]}
 OPEN = {"arrivals": "open", "max_in_flight": "all", "think_min": "0us", "think_max": "0us"}
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("vary", "keys", "is_hidden"),
     [

@@ -87,6 +87,7 @@ def warnings_of(function, *arguments, **keys):
     return "\n".join(str(one.message) for one in caught)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("size", "name"), combined([3, 5, 7], PROTOCOLS))
 def test_a_majority_serves_every_request_in_four_message_delays(name, size):
     vary = {"protocol": [PROTOCOLS[name]], "acceptors": [size]}
@@ -283,6 +284,7 @@ def test_only_a_comparison_goes_on_if_a_protocol_has_no_acceptors():
         points_of(vary, STEADY.replace(protocol=groups))
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("way", ["keywords", "options", "plan"])
 @pytest.mark.parametrize(
     "varied", [(), ("acceptors",), ("failed_acceptors",), ("acceptors", "failed_acceptors")]
@@ -350,6 +352,7 @@ def test_any_majority_has_the_throughput_on_paper(name, arrivals, seed):
     assert table["throughput"][0] == pytest.approx(expected, rel=0.02)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", ["simpy", "raft"])
 def test_the_first_election_costs_no_availability(name):
     table = sweep({"failed_acceptors": [0, 1, 2]}, protocol=PROTOCOLS[name], replications=3)
@@ -454,6 +457,7 @@ class Lottery(Node):
                 self.reply(request)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     "fault",
     [{"crash": "node-1"}, {"pause": "node-1"}, {"partition": [["node-1"], ["node-0", "node-2"]]}],

@@ -216,7 +216,7 @@ def test_the_interval_of_all_or_nothing_covers_any_probability(runs):
         assert binom.pmf(found["point"], runs, truth)[is_covered].sum() >= 0.95
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 @pytest.mark.parametrize("runs", [3, 10, 50])
 @pytest.mark.parametrize("dead", [0, 0.02, 0.3])
 def test_availability_is_covered_if_a_few_runs_are_dead(runs, dead):
@@ -239,6 +239,7 @@ def swept_shares(points, **keys):
     return table
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("runs", [5, 50])
 @pytest.mark.parametrize(
     ("keys", "dead", "least"),

@@ -218,6 +218,7 @@ def test_a_legend_that_finds_no_room_stands_beside_the_data(tmp_path):
     assert axes.bbox.x1 <= box.x0 < box.x1 <= figure.bbox.x1
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("more", [{}, {"acceptors": [3, 5, 7], "leaders": [1, 2, 3]}])
 def test_the_figure_of_the_command_fits_a_slide_and_says_what_was_measured(more):
     scenario = Scenario.named("steady").replace(failed_at="1s", arrivals="poisson", arrival_rate=5)

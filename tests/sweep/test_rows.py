@@ -42,6 +42,7 @@ class Echo(Node):
 """
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("seed", range(sized(ci=4, full=60)))
 def test_rerun_and_the_printed_command_reproduce_their_rows(seed, tmp_path):
     random = Random(seed)  # noqa: S311

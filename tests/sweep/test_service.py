@@ -192,6 +192,7 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
         assert (sum(row[part] for part in PARTS) == row["latency_us"]).all()
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("strategy", [scenarios, loaded], ids=["any", "loaded"])
 def test_a_row_agrees_with_the_trace(strategy):
     percents = st.sampled_from([0, 1, 10, 30])
@@ -202,6 +203,7 @@ def test_a_row_agrees_with_the_trace(strategy):
     seeded(given(strategy(), st.integers(0, 999), percents, percents)(compare_with_trace))()
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("protocol", [Echo, "multi-paxos"])
 @pytest.mark.parametrize("warm_up", ["0ms", "1500ms"])
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")

@@ -93,6 +93,7 @@ def test_finished_points_are_not_run_again(tmp_path: Path, monkeypatch: pytest.M
     assert len(seeds) == 20
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_killed_sweep_continues_with_the_same_rows(tmp_path: Path) -> None:
     """Kill it several times, while it is saving a point."""

@@ -128,6 +128,7 @@ FIXED = [
 ]
 
 
+@pytest.mark.sampled(every=7)
 @pytest.mark.parametrize("fixed", FIXED, ids=",".join)
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_fixed_keys_are_kept_and_the_other_ones_fit_them(fixed):

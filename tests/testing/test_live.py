@@ -141,6 +141,7 @@ FAULTS = [
 ]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("scenario", "seed"),
     [

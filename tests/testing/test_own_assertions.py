@@ -60,6 +60,7 @@ def _folder(tmp_path, monkeypatch):
     monkeypatch.setenv("PAXOS_DES_FAILURES", str(tmp_path))
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("check", [assert_live, fail])
 def test_the_shown_example_is_saved_with_a_page_and_commands(check, tmp_path):
     notes = notes_of(Mute, check)
@@ -112,6 +113,7 @@ def is_quick(run):
     return max(run.stats.reply_us, default=0) < 50_000
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("number", range(sized(ci=1, full=10)))
 @pytest.mark.parametrize(
     ("scenario", "holds"),

@@ -66,6 +66,7 @@ def test_almost_every_example_has_a_seed_of_its_own(scenario, monkeypatch) -> No
     assert len(set(found)) >= 98
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("check", [assert_safe, assert_histories_agree])
 def test_a_violation_is_shown_once_as_small_as_shrinking_makes_it(
     check: Callable[[Run], None],

@@ -43,6 +43,7 @@ def subjects(recwarn, words):
     return [text.partition(words)[0] for text in texts if words in text]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("number", range(sized(ci=1, full=2)))
 @pytest.mark.parametrize(
     ("keys", "refused"),

@@ -62,6 +62,7 @@ def test_a_crash_loses_the_queue_and_frees_the_processor():
     assert row.utilisation == 0.33
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     ("load", "requests"), sized(ci=[(0.5, 30_000)], full=[(0.5, 30_000), (0.8, 250_000)])
 )
@@ -79,6 +80,7 @@ def test_poisson_gaps_have_the_right_mean_even_if_it_is_no_whole_microsecond(rat
     assert (gaps_us.mean(), gaps_us.std()) == pytest.approx((1e6 / rate,) * 2, rel=0.03)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("acceptors", "failed", "batch"), [(3, 0, 1), (9, 4, 1), (5, 1, 4)])
 def test_paxos_saturates_at_the_bound_of_its_leader(acceptors, failed, batch):
     scenario = Scenario(

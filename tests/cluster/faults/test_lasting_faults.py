@@ -327,6 +327,7 @@ def test_wrong_values_are_refused(says, setting):
     assert_refuses(says, in_process("run", "lasting", "--set", setting))
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(("bug", "faults"), [(WaitsForAll, 1), (OneBackup, 1), (NotReallyAlone, 2)])
 @saved_and_searched
@@ -347,6 +348,7 @@ def test_shrinking_keeps_all_nodes_until_the_cluster_has_started(find):
     assert_needs_its_bug(failure, StartsTogether)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("protocol", ["multi-paxos", Raft, Copies, Alone])
 def test_correct_protocols_make_progress(protocol):
     seeds = range(sized(ci=10, full=60))
@@ -357,6 +359,7 @@ def test_correct_protocols_make_progress(protocol):
     assert untried == ["long faults", *["per-slot phase 1"] * (protocol == "multi-paxos")]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("keys", "may_leave"),
     [

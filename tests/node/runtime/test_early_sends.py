@@ -201,7 +201,7 @@ def test_the_checks_of_paxos_object_only_to_what_has_to_wait():
         assert not fuzz(duel.replace(protocol=correct), range(15), shrink=False).bugs
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.sampled(every=4)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(
     ("name", "twin", "sent"),

@@ -185,6 +185,7 @@ class Cached(Entry):
         return []
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("kind", "verdict"), [(Entry, "unknown"), (Declared, "violated"), (Cached, "ok")]
 )

@@ -266,6 +266,7 @@ class Announcer(Node):
         self.learned(0, message)
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("shape", range(len(SHAPES)))
 def test_a_disagreement_is_found_saved_and_shown(shape, tmp_path):
     correct = Scenario(protocol=Announcer, requests=0, disks="on", params={"shape": shape})
@@ -282,6 +283,7 @@ def test_a_disagreement_is_found_saved_and_shown(shape, tmp_path):
         assert not re.search("0x[0-9a-f]{8}", text)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("shape", [0, 9])
 def test_searches_blame_only_the_wrong_protocol(shape):
     for speakers, verdict in ((1, "ok"), (2, "violated")):

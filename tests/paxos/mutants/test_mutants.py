@@ -126,14 +126,17 @@ def test_the_correct_protocol_passes_every_schedule(failures: dict[str, Failure]
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-def test_in_other_scenarios_a_mutant_runs_or_is_refused() -> None:
-    for preset, requests in (("lossy", 2), ("small-log", 20)):
-        scenario = Scenario.named(preset).replace(requests=requests)
-        for name in MUTANTS:
-            with suppress(ScenarioError):  # it has no bug without a state machine
-                run = simulate(scenario.replace(protocol=name), seed=0, record="nothing")
-                assert run.verdicts["no-exceptions"] != "violated", (preset, name)
-                assert run.gap is None, (preset, name)
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize(("preset", "requests"), [("lossy", 2), ("small-log", 20)])
+@pytest.mark.parametrize("name", MUTANTS)
+def test_in_other_scenarios_a_mutant_runs_or_is_refused(
+    name: str, preset: str, requests: int
+) -> None:
+    scenario = Scenario.named(preset).replace(requests=requests)
+    with suppress(ScenarioError):  # it has no bug without a state machine
+        run = simulate(scenario.replace(protocol=name), seed=0, record="nothing")
+        assert run.verdicts["no-exceptions"] != "violated"
+        assert run.gap is None
 
 
 def test_the_correct_protocol_passes_with_other_seeds() -> None:

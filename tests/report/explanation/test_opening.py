@@ -470,6 +470,7 @@ def last_command(text):
     )
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(
     "words",
     [

@@ -252,6 +252,7 @@ class Mine(Node):
 """
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("options", [(), ("--step", "2"), ("--node", "node-0")])
 def test_a_run_that_the_code_has_changed_says_so_first(tmp_path, options):
     def command(*words):

@@ -290,6 +290,7 @@ SCOPES = (
 )  # fmt: skip
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("protocol", "scope"), list(product(ROLES, SCOPES)))
 def test_reductions_change_no_result_of_paxos(protocol, scope):
     scenario = DUEL.replace(protocol=protocol, acceptors=scope[0])

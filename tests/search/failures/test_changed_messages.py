@@ -121,6 +121,7 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
     assert replay({**no_reads, "self.reply(request)": "pass"}, "shrink")[0] == 3
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
     crashes = ("--set", "nodes=1", "--set", "requests=30", "--set", "nemesis.kinds=['crash']")

@@ -60,6 +60,7 @@ def replayed(*arguments):
     return code, re.search("result +(.*)", printed)[1]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("edit", "code", "is_same"),
     [

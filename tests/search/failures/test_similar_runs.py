@@ -85,6 +85,7 @@ def test_a_bug_in_the_scenario_that_was_searched_is_no_fix():
     assert replay_failure(changed(failure, fails="on a second node")).verdict == "violated"
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("fails", "verdict"), [("never", "ok"), ("never, but names its process", "unknown")]
 )

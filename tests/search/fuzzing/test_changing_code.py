@@ -112,6 +112,7 @@ CASES = [
 """The other changes are slow tests."""
 
 
+@pytest.mark.sampled(every=21)
 @pytest.mark.parametrize(
     "case",
     CASES,
@@ -166,6 +167,7 @@ def test_a_script_that_runs_its_own_protocol_is_only_imported(
     assert in_process("run", "--protocol", "self_running.py:Counter")[0] == 0
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_run_says_whether_it_is_reproducible(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -190,6 +192,7 @@ def test_a_run_that_is_not_reproducible_stays_unknown_when_it_is_continued(
     assert [in_process(*fuzz("--out", "found"))[0] for _ in range(2)] == [3, 3]
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_fuzzing_starts_again_if_the_code_has_changed(tmp_path: Path) -> None:
     """In new processes, as a module is imported only once."""
     answers = []

@@ -101,6 +101,7 @@ class NeverCatchesUp(Leader):
             super().on_message(sender, message)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("protocol", [NeverTakesOver, NeverCatchesUp])
 def test_a_variant_that_stops_misses_a_drawn_deadline(protocol):
     [bug] = fuzz(protocol=protocol, seeds=200, **FIND).bugs
@@ -126,6 +127,7 @@ def test_drawn_scenarios_have_each_feature():
     assert {one.snapshot_interval for one in drawn} == {"never", 1, 2}
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("keys", USERS_KEYS, ids=str)
 def test_the_keys_of_the_user_stay(keys):
     wanted = Unnamed(None, keys).scenario().to_full_dict()
@@ -135,7 +137,7 @@ def test_the_keys_of_the_user_stay(keys):
     assert len({str(one) for one in drawn}) > 20
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=9)
 @pytest.mark.parametrize("keys", [{}, {"protocol": Unchanged}, *USERS_KEYS], ids=str)
 def test_correct_paxos_passes_with_any_keys(keys):
     report = fuzz(seeds=sized(ci=14, full=1_500), **FIND, **keys)
@@ -268,6 +270,7 @@ def test_a_bug_of_progress_is_stuck_and_no_violation(protocol):
     assert str(report).startswith(f"safe, but stuck in {report.stuck} of {seeds} schedules")
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("protocol", [Raft, Gossip, MeantToWait])
 def test_a_correct_protocol_is_never_stuck(protocol):
     report = fuzz(protocol=protocol, seeds=sized(ci=48, full=80))
@@ -434,6 +437,8 @@ def results(document):
     return failures, {key: document[key] for key in keys}
 
 
+@pytest.mark.unbudgeted("main use")
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("protocol", ["volatile-vote", CHAIN])
 def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path):
     search = partial(search_in_a_process, "--protocol", protocol, "--seeds")
@@ -449,6 +454,7 @@ def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path
     assert results(search(seeds, "--jobs", 2)) == results(whole)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("protocol", "preset"), [("multi-paxos", "2009"), (CHAIN, "own")])
 def test_a_folder_of_the_last_release_is_searched_again(protocol, preset, tmp_path):
     words = "--protocol", protocol, "--set", "requests=2", "--out", str(tmp_path), *ALONE, "--seeds"

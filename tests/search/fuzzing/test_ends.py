@@ -27,6 +27,7 @@ def test_a_search_goes_on_until_its_time_is_up_and_can_be_continued(tmp_path):
     assert summary(second) == summary(enough)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_the_limit_ends_shrinking_and_a_later_search_finishes_it(monkeypatch, tmp_path, jobs):
     monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.LAST_SHRINK_S", 0)
@@ -112,6 +113,7 @@ def test_a_continued_search_leaves_the_files_of_an_uninterrupted_one(tmp_path):
     assert files_after(folder) == whole
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("change", ["edit the test", "copy the test", "start anew"])
 def test_a_continued_search_deletes_only_what_it_has_written(tmp_path, change):
     kept = files_after(tmp_path, [DURING])

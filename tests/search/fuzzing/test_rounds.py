@@ -54,6 +54,7 @@ def some_scripts(count=20, **keys):
     return list(map(scripts_with(**keys).draw, range(count)))
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("key", VALUES)
 def test_any_keys_stay_and_correct_paxos_passes_with_them(key):
     random, runs = Random(key), 0  # noqa: S311 - a sample

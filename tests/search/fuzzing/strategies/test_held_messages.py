@@ -51,6 +51,7 @@ def test_a_premature_decision_fails_in_a_schedule_that_the_twin_passes(bug):
     assert simulate(found.scenario.replace(**bug.twin_keys()), schedule=schedule).verdict == "ok"
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     "keys",
     [{}, {"duplicate": 0}, {"duplicate": 0.2, "drop": 0.05}, {"delay": "uniform 1ms 40ms"}],
@@ -70,6 +71,7 @@ def test_correct_paxos_passes_runs_that_its_scenario_allows(keys):
     assert ("duplicate" in kinds) == (scenario.duplicate > 0)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("keys", [{}, {"duplicate": 0.2, "drop": 0.05}], ids=str)
 def test_the_overrides_repeat_the_run(keys, monkeypatch):
     sent, observe = [], TraceSignature.observe

@@ -47,6 +47,7 @@ def all_overrides(monkeypatch):
     )
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     ("bug", "proposer"),
     [

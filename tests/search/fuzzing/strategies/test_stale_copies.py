@@ -134,6 +134,7 @@ class PreAcceptsAgain(EPaxos):
         super().on_question(sender, asked)
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(
     ("bug", "twin", "keys"),
     [

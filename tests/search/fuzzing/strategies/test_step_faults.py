@@ -49,6 +49,7 @@ def test_only_kinds_of_the_nemesis_begin_at_steps():
     assert not step_kinds(Scenario.named("duel"))
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("kinds", [("partition",), ("cut", "hold"), ("crash", "pause", "fail")])
 def test_a_nemesis_of_the_user_keeps_its_kinds_period_durations_and_rate(kinds):
     shorts = short_runs(paxos(*kinds), 12)
@@ -155,6 +156,7 @@ def test_bugs_behind_long_timeouts_are_found_and_their_twins_pass(bug, twin, nod
     assert simulate(fixed, schedule=found.schedule()).verdict == "ok"
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("protocol", "nodes"), [(long_timeouts.Leased, 3), (long_timeouts.Removing, 5)]
 )
