@@ -47,6 +47,7 @@ def judge(scenario: Scenario, run_seed: int) -> None:
     assert replayed.unused_overrides == ()
 
 
+@pytest.mark.sampled(every=6)
 @pytest.mark.parametrize("number", sized(ci=SEEDS[:8], full=[*SEEDS, *range(1_000, 2_000)]))
 def test_short_runs_of_any_scenario_pass_all_checks_and_replay(number: int) -> None:
     draw_ten(number, judge)

@@ -49,6 +49,7 @@ def test_liveness_needs_a_request_or_a_recovery(protocol, requests, faults):
     assert run.verdict == "ok"
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("command", ["run", "fuzz --seeds 0:2 --jobs 1 --strategy random-delays"])
 def test_a_command_says_why_and_points_to_eventually(command):
     options = "--protocol", f"{__name__}:Decider", "--set", "liveness_deadline=1s"

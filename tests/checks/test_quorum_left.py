@@ -109,6 +109,7 @@ def look(cluster):
     return any(sum(works(one, voter) for voter in roles.voters) >= 2 for one in roles.leaders)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("base", [PAXOS, RAFT], ids=["paxos", "raft"])
 @settings(max_examples=60)
 @given(data=st.data(), seed=st.integers(0, 99))

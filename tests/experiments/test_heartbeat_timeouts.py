@@ -18,6 +18,7 @@ def timeout_us(cell: str) -> int:
     return int(cell.removesuffix("ms")) * 1_000
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("rate", [1, 1.05, 1.5])
 def test_a_crashed_leader_is_replaced_a_timeout_after_its_last_heartbeat(rate: float) -> None:
     """A fast clock makes the timeout shorter."""

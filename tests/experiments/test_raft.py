@@ -42,6 +42,7 @@ def test_random_timeouts_prevent_split_votes() -> None:
     assert 140_000 < times["estimate"][300] < 200_000
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     ("protocol", "check", "seed"),
     one_per(

@@ -61,6 +61,7 @@ def test_without_the_violation_the_gap_ends_the_search(tmp_path):
     assert "uses a subprocess" in complaint
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_the_gap_of_a_later_seed_does_not_hide_a_bug(tmp_path):
     source = REGISTER.format(kept="state")
     source += "        assert request.number or self.random.random() < 0.2\n"

@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from pages import blocks, changed, commands, run_python, type_all
 
+pytestmark = pytest.mark.unbudgeted("manual")
+
 PAGE = (Path(__file__).parents[2] / "docs" / "libraries.md").read_text(encoding="utf-8")
 LIBRARY, ADAPTER = blocks("python", PAGE)
 FAILING = f"$ {commands(PAGE)[1]}"

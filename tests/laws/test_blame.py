@@ -44,6 +44,7 @@ def test_the_calls_are_of_all_methods_that_take_arguments():
     assert called == {name for name in taking if not name.startswith(("_", "on_"))}
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("call", CALLS)
 def test_an_argument_is_taken_or_refused_with_a_sentence(call):
     for value in drawn(VALUES, 8, call):
@@ -104,6 +105,7 @@ def functions_of_right_calls():
     return sorted(found, key=lambda one: (one[0].__module__, one[0].__qualname__))
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.own_errors
 def test_a_planted_bug_is_never_a_violation(monkeypatch):
     plants, noticed = drawn([*product(functions_of_right_calls(), FAULTS)], 40), 0

@@ -280,6 +280,7 @@ def test_every_built_in_bug_has_a_trigger():
     assert set(TRIGGERS) == {path.stem for path in SCHEDULES.glob("*.json")} <= set(MUTANTS)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("count", [1, sized(ci=3, full=60)])
 def test_a_bug_is_the_correct_protocol_until_its_trigger(count):
     found, refused = [], 0

@@ -68,6 +68,7 @@ def outcome(scenario):
     return run.verdicts, run.client_history, scenario.definition.names_leaders
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("by_name", [False, True])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_used_scenario_gives_the_results_of_a_new_one(notebook, seed, by_name):

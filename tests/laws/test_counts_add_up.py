@@ -81,6 +81,7 @@ def assert_counts_of_search(text, found):
         assert number_in(text, f"unknown {check} in N") == count <= found["unknown"]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.usefixtures("few_watched_steps")
 @draws()
 def test_the_counts_of_fuzz(number):

@@ -9,7 +9,7 @@ import sys
 import pytest
 from drawn_programs import drawn_program
 from shell import ROOT
-from sizes import sized
+from sizes import in_parts, sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.sweep import sweep
@@ -95,10 +95,9 @@ def cases(folder, programs):
         yield source, groups, Scenario.named("own").replace(protocol=protocol, requests=8), number
 
 
-@pytest.mark.sampled(every=2)
-@pytest.mark.parametrize("first", range(0, sized(ci=36, full=1_800), 9))
-def test_observing_a_run_does_not_change_it(first, tmp_path):
-    for source, groups, scenario, seed in cases(tmp_path, range(first, first + 9)):
+@in_parts(ci=4, quality=36, full=1_800)
+def test_observing_a_run_does_not_change_it(seeds, tmp_path):
+    for source, groups, scenario, seed in cases(tmp_path, seeds):
         expected = outcome(scenario, seed)
 
         assert simulate(scenario, seed=seed, checks=()).first_violation is None
@@ -198,6 +197,7 @@ def test_a_run_is_the_same_after_other_runs_and_in_other_processes(tmp_path):
     assert {verdict for verdict, _ in expected} >= {"ok", "violated"}
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_run_is_the_same_in_a_worker(tmp_path):
     def digest(run):
         return int(simulate(run.scenario, seed=run.seed, stop_at=()).digest[:12], 16)

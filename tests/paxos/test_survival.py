@@ -42,6 +42,7 @@ def assert_kept(name: str, outcomes: Iterable[Outcome]) -> Counter[str]:
     return happened
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("name", SHIPPED)
 def test_a_scenario_with_faults_is_survived(name: str) -> None:
     """Every check holds, all requests are answered, and all leaders learn the same."""

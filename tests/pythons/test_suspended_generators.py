@@ -59,6 +59,7 @@ def key(steps):
     return Walk((), object()).key(steps, "process")
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("seed", range(sized(ci=40, full=2_000)))
 def test_generators_with_the_same_key_have_the_same_future(seed):
     random, names = Random(seed), {}  # noqa: S311

@@ -60,6 +60,7 @@ def test_an_observers_exception_is_not_blamed_on_the_variant():
         simulate(scenario(), extend=lambda cluster: cluster.trace.observe(Promise, lambda _: 1 / 0))
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize("change", CASES, ids=range(len(CASES)))
 def test_the_run_can_be_reported(change, monkeypatch, tmp_path):

@@ -34,12 +34,14 @@ def run(request):
     return simulate(Scenario.named(name).replace(requests=4, **keys), seed=seed, record="trace")
 
 
+@pytest.mark.sampled(every=3)
 def test_an_outline_gives_the_summary_of_the_whole_story(run):
     whole = explanation_of(run).with_next_step()
 
     assert explanation_of(run, outline_of(run)).with_next_step() == whole
 
 
+@pytest.mark.sampled(every=2)
 def test_the_first_events_are_those_of_the_whole_selection(run):
     def shown(selected):
         return [re.sub(", like.*", "", one) if type(one) is str else id(one) for one in selected]

@@ -35,6 +35,7 @@ def export(run: Run, folder: Path) -> tuple[int, str, str]:
     return in_process("check", str(folder / "run.jsonl"), "--tla", str(folder))
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", sorted({*Scenario.names()} - {*UNSUPPORTED}))
 def test_runs_of_the_correct_protocol_are_accepted(name: str, tmp_path: Path) -> None:
     scenario = Scenario.named(name)

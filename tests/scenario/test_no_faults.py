@@ -37,6 +37,7 @@ def test_other_words_for_none_are_told_the_right_one(key, value):
         OWN.with_settings([f"{key}={value}"])
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(("value", "warns"), [("none", False), ("[]", True)])
 def test_fuzz_warns_only_of_the_empty_list(value, warns, tmp_path):
     file = tmp_path / "decides.py"

@@ -74,6 +74,7 @@ def test_an_unknown_run_has_its_reason(option):
     assert document["reason"] in text
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(
     ("option", "cluster"),
     [

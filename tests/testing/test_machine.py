@@ -64,6 +64,7 @@ def test_natural_properties_hold_on_the_right_protocol() -> None:
     run_state_machine_as_test(Natural, settings=QUICK)
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_violation_is_reported_like_that_of_a_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

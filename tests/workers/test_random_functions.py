@@ -83,6 +83,7 @@ def test_any_other_generator_keeps_its_state(kind):
     assert Fingerprint(kind(1).uniform).digest != Fingerprint(kind(2).uniform).digest
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_spawned_worker_measures_the_same_latencies(scenario):
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
         here, there = (

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.spawn
+pytestmark = [pytest.mark.spawn, pytest.mark.unbudgeted("main use")]
 HELPER = """
 import dataclasses, enum, functools, threading, typing
 import msgspec

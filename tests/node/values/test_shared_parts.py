@@ -113,6 +113,7 @@ def run_of(block, length, liar=None):
     return simulate(Scenario(protocol=Member, requests=0, fsync="1ms"), record="trace")
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("block", [*BLOCKS, with_child])
 def test_the_trace_of_a_chain_grows_with_its_blocks(block):
     short, long = (run_of(block, length) for length in (20, 40))
@@ -121,6 +122,7 @@ def test_the_trace_of_a_chain_grows_with_its_blocks(block):
     assert len(b"".join(long.trace._lines)) < 3 * len(b"".join(short.trace._lines))
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("block", BLOCKS)
 def test_a_difference_at_the_start_of_a_chain_is_found_and_explained(block):
     run = run_of(block, 30, liar="node-1")

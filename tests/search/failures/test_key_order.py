@@ -67,6 +67,7 @@ def assert_same_run(failure, other):
     assert run.overrides == other.schedule  # matched by their fields, not by their numbers
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("step", [8, 1])
 def test_the_failures_of_mutants_replay_in_any_order(step):
     for name in list(MUTANTS)[::step]:
@@ -109,6 +110,7 @@ def test_two_overrides_of_one_choice_are_refused_in_any_order(tmp_path):
     assert_refuses("a key of its own", in_process("replay", str(tmp_path / "it.json")))
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", ["gossip", "volatile-vote"])
 def test_a_trace_is_checked_and_shown_in_any_order(name, tmp_path):
     run = simulate(GOSSIP) if name == "gossip" else Failure.load(saved_schedule(name)).replay()

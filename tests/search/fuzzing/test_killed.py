@@ -21,6 +21,7 @@ MOMENTS = sized(ci=5, full=20)
 REPORTED = re.compile(r"\((found/.+\.json)\)$", re.MULTILINE)
 
 
+@pytest.mark.unbudgeted("main use")
 def test_no_failure_that_was_told_is_lost(tmp_path: Path) -> None:
     told: set[str] = set()
     for number in range(MOMENTS):

@@ -49,6 +49,7 @@ def test_watched_functions_work_as_before():
     assert Echo.on_request.__code__ is code
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_the_report_names_them(jobs):
     report = fuzz(SCENARIO, range(6), strategy="random-delays", jobs=jobs)

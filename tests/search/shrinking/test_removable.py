@@ -4,6 +4,7 @@ from dataclasses import replace
 from functools import cache
 from itertools import count
 
+import pytest
 from failures import removable
 
 from paxos_des import Node, Scenario
@@ -70,12 +71,13 @@ def test_faults_without_effect_are_removed_together() -> None:
     assert oracle.runs == 2
 
 
-def test_failures_among_many_crashes_are_shrunk_to_one_minimal_ones() -> None:
-    for name in ("volatile-vote", "volatile-promise", "answers-before-fsync"):
-        shrunk = shrink(failure_among_crashes(name), runs_max=2_000)
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize("name", ["volatile-vote", "volatile-promise", "answers-before-fsync"])
+def test_failures_among_many_crashes_are_shrunk_to_one_minimal_ones(name: str) -> None:
+    shrunk = shrink(failure_among_crashes(name), runs_max=2_000)
 
-        assert shrunk.is_minimal, name
-        assert removable(shrunk.failure) == (), name
+    assert shrunk.is_minimal
+    assert removable(shrunk.failure) == ()
 
 
 class Overtaken(Node):

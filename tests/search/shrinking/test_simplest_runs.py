@@ -18,6 +18,7 @@ def kinds_in(failure):
     return [(fault_of(one) or one.key).kind for one in failure.schedule]
 
 
+@pytest.mark.unbudgeted("manual")
 def test_different_seeds_give_the_guides_bug_the_same_summary():
     first, second = (shrunk("guide", seed) for seed in (0, 200))
 

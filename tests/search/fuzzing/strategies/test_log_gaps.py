@@ -30,6 +30,7 @@ def scenario_of(shape, bug="none", **keys):
     return Unnamed(protocol, {"params": params | {"bug": bug}, **keys}).scenario()
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("shape", SHAPES)
 def test_overwriting_the_slot_after_a_gap_fails_in_runs_that_the_fix_passes(shape):
     search = StepFaults(scenario_of(shape, "stops"), CHECKS)
@@ -59,6 +60,7 @@ def test_an_unfilled_gap_is_stuck_in_a_script_that_the_fix_passes(shape):
     assert simulate(fixed, seed=number).verdict == "ok"
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_stuck_search_guesses_no_cause_and_its_counterexample_shows_the_gap():
     scenario = scenario_of("queued", "skips")
     options = "--set=params.bug=skips", "--set=params.reports=true", "--seeds=40", "--jobs=1"

@@ -19,6 +19,7 @@ OWN = Scenario.named("own").replace(protocol=CasPaxos, requests=3)
 LEASES = Scenario.named("everything").replace(requests=6)
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("name", ["coverage-guided", "pct"])
 @pytest.mark.parametrize("scenario", [OWN, LEASES])
 def test_each_run_replays_from_its_schedule(name, scenario):
