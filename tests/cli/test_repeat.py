@@ -150,6 +150,7 @@ def test_the_command_of_fuzz_repeats_the_run(scenario, first, strategy):
     assert_repeats(bug["command"], found)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
 def test_runs_of_later_rounds_are_repeated(monkeypatch):
     monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_WORK", 1)
@@ -158,8 +159,7 @@ def test_runs_of_later_rounds_are_repeated(monkeypatch):
     failures = [Failure.load(file) for file in Path("found/not-shrunk").iterdir()]
 
     assert sum(one.found["seed"] > 70 for one in failures) > 2
-    failures.sort(key=lambda one: -one.found["seed"])
-    for found in failures[:: sized(ci=5, full=1)]:
+    for found in failures:
         options = f"--seed {found.found['seed']} --strategy coverage-guided --first-seed 3"
         assert_repeats(f"paxos-des run {' '.join(DUEL)} {options}", found)
 

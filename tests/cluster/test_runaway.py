@@ -196,6 +196,7 @@ def options(name):
     return ["--protocol", f"{nodes.__file__}:{name}", *limits, "--jobs", "2"]
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", ["Catches", "Storm"])
 def test_fuzz_stops_at_a_runaway_and_saves_a_failure_that_replays(name, tmp_path):

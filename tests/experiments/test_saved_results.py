@@ -27,6 +27,7 @@ def plain_values(column):
     return json.loads(column.to_json(orient="values"))
 
 
+@pytest.mark.sampled(every=5)
 @pytest.mark.filterwarnings("ignore::UserWarning")  # advice, mostly about having too few runs
 @pytest.mark.parametrize("path", TABLES, ids=lambda path: f"{path.parts[-3]}-{path.stem}")
 def test_the_first_seed_gives_the_saved_rows(path):

@@ -407,6 +407,7 @@ def test_searches_change_no_real_file(folder, monkeypatch, start):
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("example", ["guide", "pysyncobj/snapshots.toml", "raftos/faults.toml"])
 @pytest.mark.extras
 def test_the_examples_leave_real_files_with_the_same_names(folder, example):

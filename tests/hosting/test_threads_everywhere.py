@@ -120,6 +120,7 @@ def found_by(**options):
     return [(one.failure.message, one.failure.schedule) for one in report.bugs]
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("method", ["fork", "spawn"])
 def test_workers_find_the_same_failure(method):

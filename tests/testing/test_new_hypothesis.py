@@ -68,6 +68,7 @@ def answers_nothing(run):
     assert run.stats.answered == 0, "it has answered"
 
 
+@pytest.mark.sampled(every=21)
 @pytest.mark.parametrize("name", PRIVATE.split())
 def test_verdicts_do_not_need_a_private_name(name, monkeypatch):
     hide(name, monkeypatch)

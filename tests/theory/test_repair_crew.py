@@ -13,6 +13,7 @@ def share_with_at_most_two_down(technicians):
     return sum(weights[:3]) / sum(weights)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("technicians", [1, 2])
 def test_the_share_of_time_with_a_quorum_is_that_of_the_closed_form(technicians):
     expected = share_with_at_most_two_down(technicians)

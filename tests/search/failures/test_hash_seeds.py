@@ -4,6 +4,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 TIE = """
 from paxos_des import Node
 
@@ -13,6 +15,7 @@ class Tie(Node):
 """
 
 
+@pytest.mark.unbudgeted("main use")
 def test_twice_and_replay_name_the_order_of_a_set(tmp_path):
     def command(hash_seed, line):
         return subprocess.run(
