@@ -44,6 +44,7 @@ def write_examples(folder):
             (folder / f"{name if is_named else unique}.py").write_text(code, encoding="utf-8")
 
 
+@pytest.mark.unbudgeted("manual")
 @pytest.mark.extras
 def test_mypy_reports_the_typos_and_nothing_in_the_examples(tmp_path):
     write_examples(tmp_path)
