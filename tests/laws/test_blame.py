@@ -64,6 +64,7 @@ def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch, tmp
     assert call_in(None, wrong_calls.__file__, "outcomes", cases, cwd=tmp_path) == usual
 
 
+@pytest.mark.unbudgeted("release")
 @pytest.mark.compare
 @pytest.mark.parametrize(
     ("release", "keys"), [("a1c57829", {"timer_rules": "v1"}), (COMPARED[-1], {})]

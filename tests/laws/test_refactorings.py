@@ -37,7 +37,7 @@ def test_a_refactoring_keeps_the_clients_and_the_verdict(name, tmp_path):
 
     correct = simulate(CALM, protocol=write_synod(tmp_path, edits), seed=0)
     if name == MAY_WANT_CLIENTS:
-        assert "requests=0" in correct.reason
+        assert "clients=0" in correct.reason
         correct = simulate(correct.scenario, clients=0, requests=0, seed=0)
     buggy = simulate(CALM, protocol=write_synod(tmp_path, [BUG, *edits]), seed=0)
 
@@ -63,7 +63,7 @@ def test_a_refactoring_keeps_the_verdict_of_a_search(name, tmp_path):
         protocol = write_synod(tmp_path, bug + REFACTORINGS[name])
         for first in (0, 1_000):
             seeds = range(first, first + 6)
-            keys = {"requests": 0} if name == MAY_WANT_CLIENTS and not bug else {}
+            keys = {"clients": 0} if name == MAY_WANT_CLIENTS and not bug else {}
             report = fuzz(
                 protocol=protocol, seeds=seeds, max_failures=1, shrink=False, jobs=1, **keys
             )
