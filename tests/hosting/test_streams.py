@@ -488,7 +488,8 @@ def talkers(**keys):
 def test_the_bytes_of_each_connection_arrive_once_and_in_order():
     kinds = ["crash", "pause", "partition", "reset", "power-loss"]
     nemesis = {"kinds": kinds, "every": "40ms", "lasts": ["1ms", "50ms"], "until": "400ms"}
-    used = set()
+    used, ends = set(), {"normal-end", "silent-end"}
+    expected = {"overtake", "join", "split", "split-start", "split-end", *ends}
     for seed in range(12):
         keys = {"bandwidth": "1Mbit/s"} if seed % 3 == 0 else {}
         scenario, sent, received = talkers(nodes=3, nemesis=nemesis, drop=0.02, **keys)
@@ -500,8 +501,9 @@ def test_the_bytes_of_each_connection_arrive_once_and_in_order():
         if seed < sized(ci=2, full=12):
             assert simulate(scenario, schedule=run.schedule).digest == run.digest
         used |= {one.key.what.split('"')[3] for one in run.schedule if one.key.kind == "system"}
-    ends = {"normal-end", "silent-end"}
-    assert used == {"overtake", "join", "split", "split-start", "split-end", *ends}
+        if used == expected and sized(ci=True, full=False):
+            break
+    assert used == expected
 
 
 def test_without_faults_all_bytes_arrive_within_the_longest_delay():

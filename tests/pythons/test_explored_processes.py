@@ -92,7 +92,7 @@ def outcomes(found):
     return {tuple(one.get("node-0", {}).items()) for one in found.histories}
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.unbudgeted("bytecode")
 @pytest.mark.parametrize("seed", range(sized(ci=24, full=400)))
 def test_merging_states_loses_no_outcome(seed, tmp_path, monkeypatch):
     scenario = program(seed, tmp_path)
@@ -104,7 +104,7 @@ def test_merging_states_loses_no_outcome(seed, tmp_path, monkeypatch):
     assert outcomes(merged) == outcomes(explore(scenario, **scope, full=True))
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.unbudgeted("bytecode")
 @pytest.mark.parametrize("seed", range(sized(ci=24, full=400)))
 def test_each_outcome_of_the_simulator_is_found_and_replays(seed, tmp_path):
     scenario, crashes, met = program(seed, tmp_path), int(seed % 3 == 0), set()

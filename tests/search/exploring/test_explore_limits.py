@@ -49,7 +49,7 @@ class Learning(Modelled):
         self.learned(0, "x")
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.unbudgeted("bytecode")
 @pytest.mark.parametrize(
     "keys",
     [
