@@ -138,6 +138,7 @@ def test_pyraftlog_loses_an_entry_without_the_simulator_until_it_is_repaired(rep
     assert "missing []" in output_of("experiments/pyraftlog/confirm.py", env=repaired)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("bugs", "verdicts"), [("A", "ok violated"), ("AB", "ok ok")])
 def test_each_failure_of_pysyncobj_passes_once_its_bug_is_repaired(tmp_path, bugs, verdicts):

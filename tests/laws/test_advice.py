@@ -462,6 +462,7 @@ def test_a_seed_ends_the_lockstep_of_the_default_schedule():
     assert Command((*words, "--seed", "1"), keys).code == 0
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_failure_that_explore_saves_as_advised_is_replayed_by_its_command():
     command = Command(("explore", "duel", "--protocol", "ignores-accepted-values"))
     option, _ = options_in(command.text.splitlines()[-1])
@@ -493,22 +494,24 @@ def test_in_place_of_plot_an_option_is_named_that_draws_the_run(name):
 
 
 @pytest.mark.usefixtures("few_watched_steps")
-def test_a_file_of_the_wrong_kind_is_taken_by_each_command_that_the_refusal_names():
+@pytest.mark.sampled(every=4)
+@pytest.mark.parametrize("pattern", ["my.toml", "my.jsonl", "my/bug.json", "my/*.jsonl"])
+def test_a_file_of_the_wrong_kind_is_taken_by_each_command_that_the_refusal_names(pattern):
     Path("my.toml").write_text('from = "duel"', encoding="utf-8")
     assert Command(("run", "duel", "--trace", "my.jsonl")).code == 0
     assert Command(("fuzz", "duel", "--seeds", "1", "--out", "my")).code == 0
     as_failure("ignores-accepted-values").save("my/bug.json")
-    for file in ("my.toml", "my.jsonl", "my/bug.json", str(next(Path("my").glob("*.jsonl")))):
-        refusals = {Command((name, file)).refusal for name in ("run", "check", "shrink")} - {None}
-        assert refusals, file
-        for refusal in refusals:
-            for name in re.findall(r"`(\w+)`", refusal.partition("got ")[2].partition(": ")[2]):
-                words = [name, "my" if "its directory" in refusal else file]
-                if name == "fuzz":
-                    words += ["--seeds", "1"]
-                elif "--seed N" in refusal:
-                    words += ["--seed", "1"]
-                assert Command(tuple(words)).refusal is None, (refusal, words)
+    file = str(next(Path().glob(pattern)))
+    refusals = {Command((name, file)).refusal for name in ("run", "check", "shrink")} - {None}
+    assert refusals, file
+    for refusal in refusals:
+        for name in re.findall(r"`(\w+)`", refusal.partition("got ")[2].partition(": ")[2]):
+            words = [name, "my" if "its directory" in refusal else file]
+            if name == "fuzz":
+                words += ["--seeds", "1"]
+            elif "--seed N" in refusal:
+                words += ["--seed", "1"]
+            assert Command(tuple(words)).refusal is None, (refusal, words)
 
 
 @pytest.mark.parametrize(
@@ -556,6 +559,7 @@ def test_a_wrong_key_in_a_warning_is_noticed(monkeypatch):
     assert list(breaches_of_run(command))
 
 
+@pytest.mark.quality
 def test_a_wrong_key_in_the_advice_of_a_search_is_noticed(monkeypatch):
     command = Command(("fuzz", "--seeds", "3", "--no-shrink"), {"nemesis": "none", "clients": 2})
     assert "fuzz without setting clients and nemesis " in " ".join(command.text.split())

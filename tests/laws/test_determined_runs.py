@@ -95,7 +95,7 @@ def cases(folder, programs):
         yield source, groups, Scenario.named("own").replace(protocol=protocol, requests=8), number
 
 
-@in_parts(ci=2, quality=36, full=1_800)
+@in_parts(ci=1, quality=36, full=1_800)
 def test_observing_a_run_does_not_change_it(seeds, tmp_path):
     for source, groups, scenario, seed in cases(tmp_path, seeds):
         expected = outcome(scenario, seed)

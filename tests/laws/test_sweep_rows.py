@@ -213,6 +213,7 @@ def test_the_interval_of_availability_has_the_exact_probability(kind):
     assert found.low < exact < found.high
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_random_order_of_failures_has_an_interval(tmp_path):
     options = (
         "--set 'quorums=grid 2 3' --set acceptors=6 --set failed_acceptors=3 --set failed_at=1s "

@@ -131,6 +131,7 @@ def test_the_csv_of_the_command_has_the_numbers_of_its_json():
     assert [*Path().iterdir()] == [Path("s.csv")]
 
 
+@pytest.mark.unbudgeted("main use")
 def test_without_a_folder_all_rows_are_printed_and_no_file_is_replaced():
     Path("service.pdf").write_bytes(b"mine")
 

@@ -259,6 +259,7 @@ def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
     assert search(SAFE, "--seeds", "8", "--check", "safety")[0] == 0
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_continued_search_tries_only_the_further_seeds_with_safety(tmp_path):
     command = f"paxos-des fuzz --protocol {SAFE} --max-failures 1 --no-shrink --jobs 1"
     command += " --out found --seeds"

@@ -101,6 +101,7 @@ def test_a_mistake_is_found_and_passes_after_its_fix(find, name):
     assert_needs_its_bug(find(bug), bug.twin)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=6)
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("first_seed", sized(ci=[0], full=[0, 1_000_000, 2_000_000]))

@@ -53,6 +53,7 @@ def test_a_table_has_a_row_for_each_run() -> None:
         assert list(row["latency_us"]) == list(run.stats.reply_us)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_processes_and_executors_make_the_same_table(tmp_path: Path) -> None:
     whole = sweep(VARY, SMALL, replications=30)

@@ -217,6 +217,7 @@ def test_a_bug_of_a_lease_is_found(number):
     assert is_found("leased-read-of-old-state", number=number)
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_correct_lease_survives_takeovers():
     drawn = examples(scenarios(protocol=WithSameLease), 20)
 

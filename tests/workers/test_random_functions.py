@@ -95,6 +95,7 @@ def test_a_spawned_worker_measures_the_same_latencies(scenario):
     assert here[0] != here[1]
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_search_resumes(scenario, tmp_path):
     fuzz(scenario, 3, jobs=1, folder=tmp_path / "found")
     advance_global_generators()

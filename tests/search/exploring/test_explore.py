@@ -44,6 +44,7 @@ def test_either_leader_may_win_a_duel():
     assert len(outcomes(found)) == 7  # nothing, or one of two values at either leader or at both
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     ("protocol", "crashes"),

@@ -112,6 +112,7 @@ CASES = [
 """The other changes are slow tests."""
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=21)
 @pytest.mark.parametrize(
     "case",
@@ -183,6 +184,7 @@ def test_a_run_says_whether_it_is_reproducible(
         assert (found, said in printed) == (code, True), printed
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_run_that_is_not_reproducible_stays_unknown_when_it_is_continued(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -260,6 +260,7 @@ class Impatient(NeedsAll):
         super().on_request(request)
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("protocol", [NoBacktracking, CandidateNeverRetries, QuietAfterRestart])
 def test_a_bug_of_progress_is_stuck_and_no_violation(protocol):

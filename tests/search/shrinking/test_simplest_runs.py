@@ -36,6 +36,7 @@ def test_a_crash_that_only_shifts_a_timer_becomes_that_timer():
     assert sorted(kinds_in(shrunk("any-log", 0))) == ["cut", "timer"]
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_crash_that_only_makes_a_node_forget_a_request_is_removed():
     run = shrunk_run("own_caspaxos.NoNextPromise")
     failure = Failure.of(run.scenario, run.schedule, "linearizability", {})
