@@ -17,7 +17,8 @@ from mkdocs.structure.pages import Page
 ROOT = Path(__file__).parents[1]
 COPIED = ("CHANGELOG.md", "CONTRIBUTING.md", "notebooks/*.md", "experiments/**/*.md")
 PICTURES = "experiments/*/results/*.png"
-CONVERTED = ("notebooks/*.ipynb", "experiments/**/[a-z]*.py", "experiments/**/*.toml")
+STARTER = "paxos_des/cli/starter/multi.py.template"
+CONVERTED = ("notebooks/*.ipynb", "experiments/**/[a-z]*.py", "experiments/**/*.toml", STARTER)
 """Each becomes a page whose name is that of the file, with `.md` added."""
 _CODE_OR_LINK = re.compile(r"(?ms)^```.*?^```$|\[([^][]+)\]\(([\w./-]+)(#[\w-]+)?\)")
 

@@ -6,10 +6,13 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from pages import CONFTEST, ROOT, assert_current, type_all
+from pages import CONFTEST, ROOT, type_all
 from shell import assert_refuses, in_process
+from sizes import sized
 
+from paxos_des import Scenario, simulate
 from paxos_des.cli.init import FILES, STARTER
+from paxos_des.search import fuzz
 
 
 @pytest.fixture(autouse=True)
@@ -56,11 +59,67 @@ def test_the_wheel_includes_each_template():
     assert {STARTER / f"{name}.template" for name in FILES} <= shipped
 
 
-@pytest.mark.snapshot
-def test_the_example_in_experiments_is_a_copy_of_the_template(pytestconfig):
-    template = (STARTER / "multi.py.template").read_text(encoding="utf-8")
+def starter(*edits):
+    """Write the starter with some of its text replaced, and return the commands that it prints."""
+    commands = json.loads(in_process("init", ".", "--json")[1])["commands"]
+    source = Path("multi.py").read_text(encoding="utf-8")
+    for old, new in edits:
+        assert source.count(old) == 1, old
+        source = source.replace(old, new)
+    Path("multi.py").write_text(source, encoding="utf-8")
+    return commands
 
-    assert_current(ROOT / "experiments/simpy_paxos.py", template, pytestconfig)
+
+def test_the_starter_is_short_and_passes_the_default_search():
+    starter()
+
+    assert Path("multi.py").read_text(encoding="utf-8").count("\n") < 170
+    assert fuzz(protocol="multi.py", seeds=sized(ci=8, full=1_000), jobs=1).verdict == "ok"
+
+
+@pytest.mark.unbudgeted("main use")
+def test_the_printed_search_finds_a_request_that_is_applied_twice():
+    commands = starter(("if request not in self.results:", "if True:"))
+    (command,) = [one for one in commands if " fuzz " in one]
+
+    code, printed, _ = in_process(*shlex.split(command)[1:], "--no-shrink", "--jobs", "1")
+
+    assert code == 1
+    assert "linearizability is violated" in printed
+
+
+def test_the_model_notices_a_mistake_in_the_state_machine():
+    starter(("self.state.get(key), value", "None, value"))
+
+    assert simulate("own", protocol="multi.py").first_violation.check == "linearizability"
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_fault_on_the_primary_hits_the_leader_that_learns(seed):
+    starter()
+    faults = [{"at": "1s", "crash": "primary"}]
+
+    run = simulate("steady", protocol="multi.py", faults=faults, horizon="1500ms", seed=seed)
+
+    events = [
+        (one["event"], one["node"]) for one in run.trace if one["event"] in ("learn", "crash")
+    ]
+    crash = [event for event, _ in events].index("crash")
+    assert events[crash - 1] == ("learn", events[crash][1])
+
+
+@pytest.mark.parametrize(
+    ("q1", "q2", "failed", "answered"), [(3, 1, 0, 3), (3, 1, 1, 0), (1, 3, 1, 0), (2, 2, 1, 3)]
+)
+def test_each_phase_waits_for_its_own_quorum(q1, q2, failed, answered):
+    starter()
+    keys = {"params": {"q1": q1, "q2": q2}, "failed_acceptors": failed, "horizon": "2s"}
+
+    run = simulate(Scenario(protocol="multi.py", requests=3, **keys))
+
+    assert run.first_violation is None
+    assert run.stats.answered == answered
+    assert ("VoteCast" in str(list(run.trace))) == (q1 <= 3 - failed)
 
 
 @pytest.mark.quality
