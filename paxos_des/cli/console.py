@@ -38,6 +38,8 @@ Row = Sequence[str]
 _UNLIMITED = 1_000_000
 """Columns of an output that is no terminal."""
 TELL_EVERY_S = 30
+SHOW_EVERY_S = 0.1
+"""Between two updates of the line at a terminal. An update takes as long as a short run."""
 _EVENT_MAX = 200
 """Characters of an event that are printed; the trace has all."""
 _CALLS_AT_EACH_END = 10
@@ -272,7 +274,11 @@ class Progress:
         if self._done_before is None or done < self._done_before:
             self._done_before = done  # what was done before counts for no rate
         speed = rate(done - self._done_before, time.monotonic() - self._began_s)
-        self.tell_every(self._every_s, f"{words}, {speed} {self._unit}/s, {_done_of(done, total)}")
+        self.say(f"{words}, {speed} {self._unit}/s, {_done_of(done, total)}")
+
+    def say(self, text: str) -> None:
+        """Show what the command is doing. You may call this as often as you like."""
+        self.tell_every(self._every_s, text)
 
     def tell_every(self, seconds: float, text: str) -> None:
         """Write a line, unless the last such line is more recent."""
@@ -324,6 +330,11 @@ def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
             speed = "" if task.speed is None else f", {rate(task.speed, 1)} {unit}/s"
             text = f"{words}{speed}, {_done_of(done, total)}"
             line.update(task.id, completed=done, total=total, description=text, refresh=True)
+
+        def say(self, text: str) -> None:
+            if line.tasks and (now_s := time.monotonic()) - self._told_s >= SHOW_EVERY_S:
+                self._told_s = now_s
+                line.update(line.tasks[0].id, description=text, refresh=True)
 
         def tell(self, text: str) -> None:
             console.print(printable(text), markup=False, highlight=False)

@@ -10,6 +10,7 @@ from pathlib import Path
 from paxos_des import __version__
 from paxos_des.cli.console import (
     EXIT_CODES,
+    SHOW_EVERY_S,
     Progress,
     print_command,
     print_json,
@@ -42,8 +43,6 @@ from paxos_des.support.time_limit import TimeIsUp, closing_time_s, seconds_left,
 
 TELL_EVERY_S = 5
 """Between two lines of progress, if standard error is no terminal."""
-SHOW_EVERY_S = 0.1
-"""Between two updates of the line at a terminal. An update takes as long as a short run."""
 SEARCH_EVENTS = 2_000_000
 """Events of similar runs that are tried if the schedule no longer fits: some ten seconds."""
 _TOO_LATE = "--max-seconds expired before the failure was reproduced"

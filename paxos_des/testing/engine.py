@@ -1,7 +1,7 @@
 """Everything that relies on the internals of Hypothesis. Nothing here imports it.
 
 A later version may lack any of these names. A test must then still pass or fail rightly, although
-it may be slower, less well shrunk, lack its warnings, or ignore Hypothesis's `deadline`.
+it may be slower, less well shrunk, lack its warnings or progress, or ignore the `deadline`.
 """
 
 import sys
@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
 from paxos_des.names import is_of_package
+from paxos_des.testing.progress_line import show_examples, show_shrinking
 
 State = TypeVar("State")
 _STATES: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
@@ -49,6 +50,18 @@ def _execution() -> Any:  # noqa: ANN401 - a `StateForActualGivenExecution`, or 
 def is_trial() -> bool:
     """Return whether Hypothesis is trying an example that it does not show."""
     return is_in_test() and not getattr(_context(), "is_final", False)
+
+
+def show_progress() -> None:
+    """Show how many examples have passed, or that a failing one is being shrunk."""
+    with suppress(AttributeError):
+        runner = _execution()._runner
+        if runner.interesting_test_cases:
+            show_shrinking()
+        else:
+            is_new = hasattr(runner, "valid_test_cases")  # Hypothesis has renamed it
+            done = runner.valid_test_cases if is_new else runner.valid_examples
+            show_examples(done, runner.settings.max_examples)
 
 
 def at_end_of_example(function: Callable[[], object]) -> bool:

@@ -13,6 +13,7 @@ from tempfile import gettempdir
 from typing import TYPE_CHECKING
 
 from paxos_des.support.first_release import compat
+from paxos_des.testing.progress_line import add_progress_line
 
 if TYPE_CHECKING:
     import pytest
@@ -48,6 +49,10 @@ def pytest_configure(config: "pytest.Config") -> None:
         compat("old_pytest").use_profile(config, profile)
     if config.getoption("--paxos-replay"):
         config.pluginmanager.register(compat("old_pytest").ReplayPlugin())
+
+
+def pytest_sessionstart(session: "pytest.Session") -> None:
+    add_progress_line(session.config)
 
 
 def pytest_collectstart(collector: "pytest.Collector") -> None:

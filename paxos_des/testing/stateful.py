@@ -30,6 +30,7 @@ from paxos_des.errors import NotSimulatedError, ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.testing.assertions import assert_safe
+from paxos_des.testing.engine import show_progress
 from paxos_des.testing.live_cluster import LiveCluster
 from paxos_des.testing.tally import current_tally
 
@@ -99,6 +100,7 @@ class ClusterMachine(RuleBasedStateMachine):
 
     @initialize(changes=_one_of(lambda machine: machine._variations))
     def start(self, changes: Table | None = None) -> None:
+        show_progress()
         scenario = self.scenario.replace(**changes or {})
         current_tally().watch_methods(scenario)
         self.cluster = LiveCluster(scenario, seed=self.seed, checks=self.selected_checks)

@@ -53,6 +53,7 @@ from paxos_des.testing.engine import (
     choice_counter,
     example_key,
     is_trial,
+    show_progress,
     skip_own_constants,
     skip_shrinking,
     stop_tracing,
@@ -125,6 +126,7 @@ def _watched_run(
     draw: st.DrawFn, parts: st.SearchStrategy[tuple[int, object, int]], checks: tuple[str, ...]
 ) -> Run:
     stop_tracing()
+    show_progress()
     tally = current_tally()
     tally.shrinkers.clear()
     count_choices = choice_counter()

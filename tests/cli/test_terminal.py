@@ -4,9 +4,11 @@ import os
 import re
 import subprocess
 import sys
+from itertools import count, pairwise
+from types import SimpleNamespace
 
 import pytest
-from shell import at_a_terminal, in_process
+from shell import at_a_terminal, in_process, python_at_a_terminal
 
 ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 BROKEN = ("run", "duel", "--protocol", "accept-below-promise")
@@ -111,6 +113,29 @@ def test_fuzz_reports_its_progress_in_lines_without_a_terminal(
     told = in_process("fuzz", "duel", "--strategy", "random-delays", "--seeds", "0:20")[2]
 
     assert re.fullmatch(r"(0 failures, [\d,.]+ schedules/s, \d+ of 20\n)+", told)
+
+
+SHRINKING = ("fuzz", *BROKEN[1:], "--check", "promises", "--seeds", "0:20", "--jobs", "1", "-x")
+
+
+def test_fuzz_reports_every_half_minute_while_it_shrinks(monkeypatch):
+    clock = SimpleNamespace(monotonic=count(step=10).__next__)
+    monkeypatch.setattr("paxos_des.cli.console.time", clock)
+
+    told = in_process(*SHRINKING)[2]
+
+    runs = [int(one) for one in re.findall(r"(?m)^shrinking, (\d+) runs? so far$", told)]
+    assert len(runs) > 5
+    assert {later - earlier for earlier, later in pairwise(runs)} <= {0, 1, 2, 3}
+
+
+def test_fuzz_counts_the_runs_of_shrinking_at_a_terminal():
+    script = "from paxos_des.cli import console; console.SHOW_EVERY_S = 0; import runpy; "
+    script += "runpy.run_module('paxos_des', run_name='__main__')"
+
+    printed = python_at_a_terminal(80, "-c", script, *SHRINKING)
+
+    assert "shrinking, 5 runs so far" in printed
 
 
 def test_the_rate_of_a_continued_search_counts_only_its_new_schedules(monkeypatch, tmp_path):

@@ -114,12 +114,16 @@ def _terminal(columns: int) -> tuple[int, int]:
 
 def at_a_terminal(columns: int, *arguments: str, **environment: str) -> str:
     """Run a command at a terminal of some width; return what it printed there."""
+    return python_at_a_terminal(columns, "-m", "paxos_des", *arguments, **environment)
+
+
+def python_at_a_terminal(columns: int, *arguments: str, **environment: str) -> str:
     ours, theirs = _terminal(columns)
     kept = {
         name: value for name, value in os.environ.items() if name not in ("COLUMNS", "NO_COLOR")
     }
     process = subprocess.Popen(
-        [sys.executable, "-m", "paxos_des", *arguments],
+        [sys.executable, *arguments],
         stdin=theirs, stdout=theirs, stderr=theirs, env={**kept, "TERM": "xterm", **environment},
     )  # fmt: skip
     os.close(theirs)

@@ -125,7 +125,7 @@ def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -
     """pytest writes the run into the message of each failing assertion."""
     shrunk, failed = [], set()
 
-    def shrink_within_budget(failure):
+    def shrink_within_budget(failure, **_):
         shrunk.append(failure)
         return None, assertions.shrink(failure, runs_max=0)
 

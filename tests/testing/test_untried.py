@@ -193,7 +193,7 @@ def test_a_gap_in_the_search_of_an_example_is_an_error():
     ],
 )
 def test_an_error_of_shrinking_is_shown_beside_the_violation(module, name, monkeypatch):
-    def fail(*_):
+    def fail(*_, **__):
         message = "the simulator is broken"
         raise SimulatorError(message)
 
