@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from paxos_des.cli.options import STANDARD_OUTPUT
+from paxos_des.cli.verbosity import is_verbose, verbosity
 from paxos_des.errors import InputError, describe_input, mismatch, printable
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
@@ -33,7 +34,7 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     _import_plugins(params.pop("plugins", ()))
     if name is not None:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}
-    with _output_of(params):
+    with _output_of(params), verbosity(verbose=params.pop("verbose", False)):
         _name_protocol(params)
         function = getattr(import_module(f"{__package__}.{command}"), command)
         if command in _IN_REAL_TIME and params["max_seconds"] is not None:
@@ -57,7 +58,7 @@ def _name_protocol(params: dict[str, Any]) -> None:
         from paxos_des.scenario.protocol_name import protocol_name  # noqa: PLC0415 - `--help` does without
 
         name = params["protocol"] = protocol_name(given, "protocol")
-        if given.endswith(".py") and name.count(".py:") > 1:
+        if is_verbose() and given.endswith(".py") and name.count(".py:") > 1:
             with suppress(OSError):  # nobody reads it
                 sys.stderr.write(printable(f"groups: {name}") + "\n")
 

@@ -18,6 +18,7 @@ import msgspec
 
 from paxos_des.checks.suite import Suite
 from paxos_des.cli.console import print_command
+from paxos_des.cli.verbosity import is_verbose
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.cluster.corrected_rules import old_rules_of_checks
 from paxos_des.cluster.run import Run
@@ -117,7 +118,7 @@ def showing_log(logger: logging.Logger) -> Iterator[None]:
     """Print what a logger announces on standard error."""
     handler, level = logging.StreamHandler(), logger.level
     logger.addHandler(handler)
-    logger.setLevel(logging.INFO)
+    logger.setLevel(logging.DEBUG if is_verbose() else logging.INFO)
     try:
         yield
     finally:

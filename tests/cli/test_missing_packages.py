@@ -40,7 +40,6 @@ def save_failure(found):
 
 def refusal(*arguments):
     code, printed, said = in_process(*arguments)
-    said = said.removeprefix("importing mine.py\n")
     assert_refuses("absent_library", (code, printed, said))
     return said
 

@@ -139,7 +139,7 @@ def test_classes_that_may_be_alternatives_are_never_mixed(classes):
 def test_a_command_prints_the_groups_that_it_has_chosen(command):
     write_classes("Leader serves, Acceptor learns")
 
-    code, _, said = in_process(*command.split(), "mine.py")
+    code, _, said = in_process(*command.split(), "mine.py", "--verbose")
 
     assert code == 0
     assert said.count("leader=mine.py:Leader,acceptor=mine.py:Acceptor") == 1

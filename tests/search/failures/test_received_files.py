@@ -88,7 +88,7 @@ def test_a_test_does_not_trust_a_failure_in_another_folder():
 
 def test_a_token_of_ones_own_project_replays_and_names_the_import(token, monkeypatch):
     monkeypatch.chdir("received")
-    assert in_process("replay", token)[::2] == (1, "importing guest.py\n")
+    assert in_process("replay", token, "--verbose")[::2] == (1, "importing guest.py\n")
 
 
 def test_a_failure_replays_from_the_folder_that_fuzz_wrote(monkeypatch):
