@@ -190,7 +190,7 @@ SEARCHED_SCENARIO = _scenario(
 )
 JSON = Option(["--json", "as_json"], is_flag=True, help="Print the result as JSON.")
 VERBOSE = Option(
-    ["--verbose", "-v"], is_flag=True, help="Also print routine details, such as imported files."
+    ["--verbose"], is_flag=True, help="Also print routine details, such as imported files."
 )
 JOBS = Option(
     ["--jobs"], type=count, metavar="N", help="Number of parallel processes.  [default: all CPUs]"

@@ -19,6 +19,7 @@ from paxos_des.support.files import reject_os_errors, short_path, write_bytes
 from paxos_des.sweep.client_downtime import (
     UNOBSERVED,
 )
+from paxos_des.sweep.message_counts import COUNTS, count_columns
 from paxos_des.sweep.metrics import Row
 from paxos_des.sweep.provenance import ATTRIBUTE, may_stop_clients, provenance_of, scenarios_of
 
@@ -86,6 +87,7 @@ class ResultStore:
     def table(self, keys: Iterable[str], provenance: str) -> pd.DataFrame:
         """Return the table of several points, and write it."""
         table = pa.concat_tables(map(self._read, keys), promote_options="permissive")
+        table = _with_count_columns(table)
         attrs = {ATTRIBUTE: provenance}
         if self._folder is not None:
             content = _parquet(table.replace_schema_metadata({"PANDAS_ATTRS": json.dumps(attrs)}))
@@ -136,6 +138,15 @@ def load_table(path: str | Path) -> pd.DataFrame:
         text = "an earlier version made this table, and its numbers are wrong if a client was down"
         warnings.warn(f"{where}: {text}; run the sweep again", stacklevel=2)
     return found
+
+
+def _with_count_columns(table: Any) -> Any:  # noqa: ANN401 - Arrow has no types
+    if COUNTS not in table.column_names:  # every run is violated
+        return table
+    for name, counts in count_columns(table[COUNTS].to_pylist()).items():
+        if name not in table.column_names:  # a metric or a varied column keeps its name
+            table = table.append_column(name, pa.array(counts, pa.int64()))
+    return table.drop_columns(COUNTS)
 
 
 def _with_whole_lists(table: Any) -> pd.DataFrame:  # noqa: ANN401 - Arrow has no types
