@@ -35,7 +35,7 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     if name is not None:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}
     with _output_of(params), verbosity(verbose=params.pop("verbose", False)):
-        _name_protocol(params)
+        _name_protocol(command, params)
         function = getattr(import_module(f"{__package__}.{command}"), command)
         if command in _IN_REAL_TIME and params["max_seconds"] is not None:
             left_s = params["max_seconds"] - (time.monotonic() - began_s)
@@ -44,7 +44,7 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     return code
 
 
-def _name_protocol(params: dict[str, Any]) -> None:
+def _name_protocol(command: str, params: dict[str, Any]) -> None:
     """Take a Python file in place of a scenario for `--protocol`, and add the class of a file."""
     for key in ("scenario", "plan"):
         given = str(params.get(key))
@@ -57,7 +57,9 @@ def _name_protocol(params: dict[str, Any]) -> None:
     if _PYTHON_FILE.search(given := str(params.get("protocol"))):
         from paxos_des.scenario.protocol_name import protocol_name  # noqa: PLC0415 - `--help` does without
 
-        name = params["protocol"] = protocol_name(given, "protocol")
+        name = protocol_name(given, "protocol")
+        if command != "sweep":  # which prints a command with the protocol as it was given
+            params["protocol"] = name
         if is_verbose() and given.endswith(".py") and name.count(".py:") > 1:
             with suppress(OSError):  # nobody reads it
                 sys.stderr.write(printable(f"groups: {name}") + "\n")

@@ -106,6 +106,14 @@ def measured_time(table: "pd.DataFrame") -> str:
     return " ".join(sentences)
 
 
+def measured_in_summary(table: "pd.DataFrame") -> str:
+    """Return `measured_time` for a summary, which unlike a figure also shows the throughput."""
+    said = measured_time(table)
+    if said and has_values(table, "throughput"):
+        return f"{said} Throughput counts all responses from the same start."
+    return said
+
+
 def _time_in_words(table: "pd.DataFrame") -> str:
     columns, origin = ["measured_from_us", "measured_until_us"], provenance_of(table)
     if not is_measured(table, *columns) or (times := table[columns].dropna()).empty:

@@ -108,7 +108,8 @@ def test_failures_by_chance_are_printed_with_intervals_and_the_measured_time(tmp
 
     titles, row, measured, *_ = (re.split(" {2,}", line) for line in printed.splitlines())
     assert (titles[3], row[3]) == ("quorum up (95%)", "0.0% (0.0-84.2)")
-    assert measured == ["Measured: requests that arrive from 0 µs to 2 s."]
+    throughput = "Throughput counts all responses from the same start."
+    assert measured == [f"Measured: requests that arrive from 0 µs to 2 s. {throughput}"]
 
 
 @pytest.mark.parametrize(

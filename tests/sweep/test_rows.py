@@ -131,9 +131,12 @@ def test_a_preset_that_fits_only_with_the_users_keys_still_has_a_command():
     assert in_process(*shlex.split(json.loads(printed)["worst_command"])[1:])[0] == 0
 
 
-def test_measured_delays_do_not_flood_the_output(tmp_path):
-    (file := tmp_path / "delays.txt").write_text("".join(f"{us}us\n" for us in range(1, 3_000)))
-    code, printed, _ = sweep_of(SlowCounter, f"--delay={{kind='samples',file='{file}'}}")
+@pytest.mark.parametrize("is_inline", [False, True])
+def test_measured_delays_do_not_flood_the_output(is_inline, tmp_path):
+    times = [f"{us}us" for us in range(1, 3_000)]
+    (file := tmp_path / "delays.txt").write_text("\n".join(times))
+    delay = f"samples {' '.join(times)}" if is_inline else f"{{kind='samples',file='{file}'}}"
+    code, printed, _ = sweep_of(SlowCounter, f"--delay={delay}")
 
     assert (code, len(printed) < 2_000) == (0, True)
 
