@@ -173,6 +173,48 @@ def test_a_process_can_do_nothing_after_a_crash_or_the_end_of_the_run(faults):
     assert causes == ["crash"] * len(faults)
 
 
+@pytest.mark.parametrize("style", ["run", "async run", "start_process", "env.process"])
+def test_a_finally_clause_runs_when_its_node_stops_and_changes_nothing(style):
+    def simulate_with(last_words):
+        class Stops(Node):
+            def work(self):
+                try:
+                    yield self.sleep(0.9)
+                    yield self.receive(Note)
+                finally:
+                    last_words(self)
+
+            async def work_async(self):
+                try:
+                    await self.receive(Note)
+                finally:
+                    last_words(self)
+
+            def on_start(self):
+                start = self.env.process if style == "env.process" else self.start_process
+                start(self.work())
+
+        if style.endswith("run"):
+            members = {"run": Stops.work if style == "run" else Stops.work_async}
+        else:
+            members = {"work": Stops.work, "on_start": Stops.on_start}
+        crash = {"at": "300ms", "crash": "node-0", "duration": "1ms"}
+        return simulate(alone(type("Stops", (Node,), members), faults=[crash]))
+
+    def act(node):
+        calls.append(node.name)
+        node.storage["last"] = 1
+        node.send(node.name, Note("last"))
+        node.learned(0, "last")
+        raise ValueError
+
+    calls = []
+    run, quiet = simulate_with(act), simulate_with(id)
+
+    assert calls == ["node-0"] * 2  # at the crash, and at the end
+    assert (run.first_violation, run.digest) == (None, quiet.digest)
+
+
 def test_a_node_can_interrupt_its_processes():
     class Impatient(Ticker):
         async def run(self):

@@ -19,7 +19,7 @@ from paxos_des.sim.node_env.node_environment import NodeEnvironment
 from paxos_des.sim.node_env.receives import waiters_of
 from paxos_des.sim.node_env.timeouts import Delayed
 from paxos_des.sim.node_process import Steps
-from paxos_des.sim.processes import Processes, end_process
+from paxos_des.sim.processes import Processes
 from paxos_des.support.signals import package_of
 from paxos_des.support.unknown_numbers import UnknownNumber, bounds_of
 
@@ -82,11 +82,6 @@ class StoppedProcesses(Processes):
 
     def roots(self) -> list[Any]:
         return [self.steps, self._started] if self._started else []
-
-    def close(self) -> None:
-        super().close()
-        if self.runtime.inbox and self.runtime.inbox.run:
-            end_process(self.node, self.runtime.inbox.run, GeneratorExit())
 
 
 class StoppedEnvironment(NodeEnvironment):
