@@ -23,8 +23,9 @@ WAIT_MAX_US = 24 * 3600 * 1_000_000
 
 def failure_of_steps(
     scope: Scope, local: LocalStates, steps: Sequence[NodeStep], timetable: Timetable
-) -> Failure | None:
-    """Return the failure; None if the simulator cannot take these steps.
+) -> tuple[Failure | None, bool]:
+    """Return a failure, unless the simulator cannot take these steps, and whether its violation is
+    that of the last step. Its schedule may deliver a node's messages to itself sooner.
 
     A timer can fire at any time, but timeouts tie or expire unawaited only when they are due.
     """
@@ -53,8 +54,9 @@ def failure_of_steps(
                 if failure := Failure.of(run.scenario, schedule, run.violation.check, found):
                     # Otherwise, a replay would blame a fix for responses that were never sent.
                     needs_note = failure.scenario.definition.kinds and not failure.violation.runaway
-                    return with_unanswered_noted(failure) if needs_note else failure
-    return None
+                    is_same = not script.steps_left and failure.message == run.violation.message
+                    return with_unanswered_noted(failure) if needs_note else failure, is_same
+    return None, False
 
 
 def describe_node_step(step: NodeStep, inputs: Sequence[Input]) -> str:
@@ -89,6 +91,7 @@ class _Playback:
     def __init__(self, steps: Sequence[tuple[int, NodeStep]], inputs: Sequence[Input]) -> None:
         self._events: list[EnabledEvent] = []
         self._copies: set[int] = set()  # the numbers of events that are second copies
+        self.steps_left = len(steps)  # that have not begun
         self._choices = self._choose(steps, inputs)
 
     def attach(self, cluster: Cluster) -> None:
@@ -111,6 +114,7 @@ class _Playback:
             if not step.is_first_start:
                 yield from self._fsyncs()
             self._env.waited_us = time_us
+            self.steps_left -= 1
             if step.input is not None:
                 yield from self._handle(step, inputs[max(step.input, ~step.input)])
             first = (step.durable,) if step.cost.crashes > len(step.torn) else ()

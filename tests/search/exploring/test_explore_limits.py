@@ -140,3 +140,49 @@ def test_a_debugger_has_a_prompt_and_nodes_stay_silent(protocol, commands, monke
     printed = capsys.readouterr().out
     assert "(Pdb) 42" in printed
     assert "noise" not in printed
+
+
+def holds(nodes, seen):
+    pass
+
+
+class Relays(Node):
+    """Learns a value only with the help of a peer."""
+
+    invariants = (holds,)
+
+    def on_request(self, _):
+        self.send(self.peers, "value")
+
+    def on_message(self, _, value):
+        self.learned(0, value)
+
+
+class Ignores(Node):
+    invariants = (holds,)
+
+    def run(self):
+        self.send(self.peers, "hello")
+        while True:
+            self.sender, _ = yield self.receive()
+
+
+def test_the_advice_for_a_search_without_progress_fits_the_protocol():
+    alone = explore(Scenario(protocol=Relays, nodes=1))
+    assert (alone.verdict, "requests=0" in alone.reason) == ("unknown", False)
+    assert "add nodes" in alone.reason
+    assert explore(Scenario(protocol=Relays, nodes=2)).verdict == "ok"
+
+    asked = Scenario(protocol=Ignores, nodes=2, requests=1)
+    reason = explore(asked).reason
+    assert ("add nodes" in reason, "requests=0" in reason) == (False, True)
+    assert explore(asked, requests=0).verdict == "ok"
+
+
+def test_crashes_are_not_advised_to_give_a_single_node_a_second_learner():
+    class Decides(Node):
+        def on_start(self):
+            self.learned(0, "value")
+
+    with pytest.warns(UserWarning, match="no two nodes .* add nodes with --set$"):
+        explore(Scenario(protocol=Decides, nodes=1))

@@ -2,6 +2,7 @@
 
 # ruff: noqa: PYI024 - as in the guide
 
+import re
 import warnings
 from collections import defaultdict, namedtuple
 
@@ -185,6 +186,30 @@ def test_a_reused_ballot_needs_a_crash():
     assert (
         explore(scenario, crashes=1, crashing="proposer-1").failure.replay().verdict == "violated"
     )
+
+
+class Peer(HandlerProposer):
+    """Both roles, so that it sends messages to itself."""
+
+    def on_start(self):
+        HandlerAcceptor.on_start(self)
+        self.acceptors, self.round = self.nodes, self.storage.get("round", 0)
+        self.on_timer("retry")
+
+    def on_message(self, sender, message):
+        role = HandlerAcceptor if isinstance(message, Prepare | Accept) else HandlerProposer
+        role.on_message(self, sender, message)
+
+
+def test_the_reason_describes_the_last_of_the_listed_events():
+    scenario = Scenario(protocol=Peer, nodes=2, params={"bug": "ignores-votes", "reports": True})
+
+    found = explore(scenario, crashes=1)
+
+    node, ballot = re.match(r"(\S+) gets Accept\(ballot=(\(.*?\))", found.steps[-1]).groups()
+    assert re.search(rf"{node} voted for \S+ in ballot {re.escape(ballot)}", found.reason)
+    assert found.failure.replay().verdict == "violated"
+    assert found.reason.endswith("different schedule")
 
 
 def test_reports_are_checked_unless_they_are_left_out():
