@@ -188,6 +188,14 @@ def deadline_checks(scenario: Scenario) -> tuple[str, ...]:
     return ("liveness", *scenario.definition.declared.eventually_names)
 
 
+def has_judged_progress(
+    scenario: Scenario, verdicts: Mapping[str, str], missing_clients: str | None
+) -> bool:
+    """Return whether a run has met or missed a deadline. Missing clients make "ok" unknown."""
+    judged = ("violated", "unknown" if missing_clients else "ok")
+    return any(verdicts.get(check) in judged for check in deadline_checks(scenario))
+
+
 def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:
     """Return new instances of the checks that the scenario's protocol brings."""
     return _checks_brought_by(protocol_named(scenario.protocol), scenario)

@@ -272,10 +272,10 @@ class Simulation:
     def _look_for_missing_clients(self) -> None:
         """Keep a run from being "ok" if a process could have received requests, but got none."""
         roster, scenario = self.cluster.roster, self.scenario
-        if (why := why_clients_are_missing(roster, scenario, scenario)) and self._is_whole:
-            if roster.awaiting_requests:
+        if why := why_clients_are_missing(roster, scenario, scenario):
+            if self._is_whole and roster.awaiting_requests:
                 self.suite.note_gap(why)
-            else:
+            elif self._is_whole or self._is_stalled:
                 self.suite.note_missing_clients(why)
 
     def _look_at_nodes(self) -> None:

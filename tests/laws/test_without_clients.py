@@ -11,7 +11,7 @@ from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.scenario.scenario import as_scenario
-from paxos_des.search import Failure, explore, replay_failure
+from paxos_des.search import Failure, explore, fuzz, replay_failure
 from paxos_des.search.failures.shell_commands import scenario_words
 from paxos_des.sweep import rerun, sweep
 from paxos_des.testing import assert_safe, runs, scenarios
@@ -111,3 +111,52 @@ def test_a_sweep_without_requests_sets_no_keys_of_clients():
 
     assert not found["chosen"]
     assert (code, "no effect" in errors) == (0, False)
+
+
+@pytest.mark.parametrize("keys", [{}, {"clients": 0}])
+def test_a_row_is_repeated_with_the_choice_of_its_sweep_whatever_its_verdict(keys):
+    scenario = Scenario.named("steady").replace(protocol=Listens).replace(horizon="2s", **keys)
+    table = sweep({"drop": [0]}, scenario, replications=1, jobs=1)
+    table["verdict"] = "unknown" if keys else "violated"  # as before a fix
+
+    with pytest.warns(UserWarning, match="differs from its row in verdict"):
+        assert rerun(table, 0).verdict == ("ok" if keys else "unknown")
+
+
+def test_the_remedy_works_in_the_folder_of_an_earlier_sweep(tmp_path):
+    scenario = Scenario.named("steady").replace(protocol=Listens).replace(horizon="2s")
+
+    tables = [
+        sweep({"drop": [0]}, scenario.replace(**keys), replications=1, jobs=1, out=tmp_path)
+        for keys in ({}, {"clients": 0})
+    ]
+
+    assert [table["verdict"][0] for table in tables] == ["unknown", "ok"]
+
+
+def all_have_heard(nodes):
+    assert all(node.has_heard for node in nodes)
+
+
+class NeedsOne(Node):
+    """Gets stuck only if node-0 stays down."""
+
+    eventually = (all_have_heard,)
+    has_heard = False
+
+    def run(self):
+        while True:
+            self.send(self.peers, "hello")
+            yield self.sleep(0.5)
+            sender = self.name
+            while sender is not None:
+                self.has_heard |= sender == "node-0" and self.now > 1.5
+                sender, _ = yield self.receive(timeout=0)
+
+
+def test_a_stuck_schedule_without_clients_is_not_safe_and_all_deadlines_count():
+    report = fuzz(protocol=NeedsOne, seeds=range(24), jobs=1)
+
+    assert report.unknown == report.schedules
+    assert 0 < report.stuck < report.checked_for_liveness
+    assert report.checked_for_liveness == report.schedules - report.skipped["all-have-heard"]
