@@ -249,7 +249,25 @@ def a_preset_replaces_the_operations_of_a_class(keys):
         return bool(Scenario.named("crashes").replace(protocol=Adds, **keys).operations.weights)
 
 
+class Saves(Node):
+    def on_start(self):
+        self.set_timer("save", 0.01)
+
+    def on_timer(self, _):
+        self.storage["entry"] = 1
+        self.send(self.name, Hello())
+
+    def on_message(self, _, __):
+        self.reached("saved")
+
+
+def a_fail_loses_a_message_to_self(keys):
+    faults = [{"at": "11ms", "fail": "node-0", "duration": "5ms"}]
+    return not run_of(PEERS | keys, protocol=Saves, nodes=1, faults=faults, fsync="2ms").reached
+
+
 SYMPTOMS = [
+    ("rules", a_fail_loses_a_message_to_self),
     ("rules", a_preset_replaces_the_operations_of_a_class),
     ("rules", run_attracts_clients),
     ("rules", a_sticky_client_waits_at_a_dead_node),
@@ -286,6 +304,14 @@ def test_an_old_rule_depends_only_on_its_own_key(key, has_symptom):
     for keys in ({}, others):
         assert not has_symptom(keys)
         assert has_symptom(keys | {key: OLD[key]})
+
+
+@pytest.mark.parametrize(
+    "has_symptom", [a_fail_loses_a_message_to_self, a_preset_replaces_the_operations_of_a_class]
+)
+def test_rules_3_and_4_differ(has_symptom):
+    assert has_symptom({"rules": 3})
+    assert not has_symptom({"rules": 4})
 
 
 @pytest.mark.parametrize("key", OLD)

@@ -140,7 +140,10 @@ def shared_state(tmp_path, monkeypatch):
     """Return a scenario that needs three requests in a new process, and later only one."""
     monkeypatch.chdir(tmp_path)
     Path("shared.py").write_text(SHARED_STATE)
-    return Scenario(protocol="shared.py:Member", nodes=1, clients=1, requests=5)
+    scenario = Scenario(protocol="shared.py:Member", nodes=1, clients=1, requests=5)
+    yield scenario
+    # While a module newer than the process is loaded, no search reuses its earlier results.
+    del sys.modules[scenario.definition.classes[0].__module__]
 
 
 @pytest.mark.quality

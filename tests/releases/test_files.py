@@ -100,6 +100,18 @@ def test_a_failure_by_the_second_bug_of_a_mutant_repeats_and_names_todays_rules(
         assert "--set mutant_rules=v2" in replayed.reason
 
 
+@pytest.mark.parametrize("release", ["92f9d0a2"])
+def test_a_failure_with_a_lost_message_to_self_replays_with_a_note(project):
+    (file,) = project.glob("*.json")
+
+    code, printed, _ = in_process("replay", file.name, "--json")
+
+    replayed = json.loads(printed)
+    assert (code, replayed["digest"]) == (1, json.loads(file.read_bytes())["digest"])
+    assert "from node-0 to itself, which can no longer occur" in replayed["reason"]
+    assert in_process("replay", file.name, "--exact", "--set", "rules=4")[0] == 0
+
+
 @pytest.mark.parametrize(("release", "folder"), FAILURES)
 def test_a_failure_and_its_token_replay_with_their_digest(project, folder):
     (file,) = project.glob(f"{folder}/*.json")
