@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from checkouts import COMPARED, SEED, call_in
+from delay_notes import other_notes
 
 pytestmark = [pytest.mark.compare, pytest.mark.unbudgeted("release")]
 
@@ -67,6 +68,8 @@ def test_times_are_right_or_a_message_names_the_keys(files, today):
 
 def test_with_the_keys_each_file_is_read_right_and_without_a_warning(files, read):
     readings = zip(files, read(None, with_keys=True), strict=True)
-    wrong = [(file, new) for file, new in readings if not is_right(file, new) or new["said"]]
+    wrong = [
+        (file, new) for file, new in readings if not is_right(file, new) or other_notes(new["said"])
+    ]
 
     assert [(file.text, file.keys, new["said"]) for file, new in wrong][:3] == []

@@ -3,12 +3,13 @@
 import json
 
 import pytest
+from delay_notes import ONLY_ONE_WAY_NOTE
 
 from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.sim.delays import Empirical, Quantiles
 
-pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
+pytestmark = [pytest.mark.smoke, ONLY_ONE_WAY_NOTE]
 
 WRITE = "4 KiB >>> . (ext4 /dev/vda 20.0 GiB): request="
 SUMMARY = """

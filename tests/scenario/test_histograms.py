@@ -3,12 +3,13 @@
 import re
 
 import pytest
+from delay_notes import ONLY_ONE_WAY_NOTE, other_notes
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.delay_syntax import format_delay, parse_delay
 from paxos_des.sim.delays import ALL, Empirical, Quantiles, quantile_function
 
-pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
+pytestmark = [pytest.mark.smoke, ONLY_ONE_WAY_NOTE]
 
 COUNTED = Empirical((1_000,) * 90 + (5_000,) * 6 + (20_000,) * 4)
 PERCENTILES = Quantiles(((0, 500), (0.5, 1_000), (0.999, 20_000), (1, 30_000)))
@@ -83,7 +84,7 @@ def test_counts_with_another_heading_or_out_of_order_get_a_warning(read, text):
     with pytest.warns(UserWarning, match="`weights`") as caught:
         assert read(text) == COUNTED
 
-    assert len(caught) == 1
+    assert len(other_notes(one.message for one in caught)) == 1
 
 
 @pytest.mark.parametrize(

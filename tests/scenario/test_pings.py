@@ -5,9 +5,10 @@ from pathlib import Path
 import pytest
 from shell import in_process
 
+from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.delay_syntax import format_delay, parse_delay
-from paxos_des.sim.delays import Delay, Empirical
+from paxos_des.sim.delays import Delay, Empirical, median_us
 
 pytestmark = pytest.mark.smoke
 LINUX = """PING example.org (192.0.2.7) 56(84) bytes of data.
@@ -166,5 +167,33 @@ def test_a_heading_with_ping_says_round_trips(heading, tmp_path):
 
 
 def test_a_heading_that_only_starts_like_ping_does_not(tmp_path):
-    with pytest.warns(UserWarning, match="`measured`"):
+    with pytest.warns(UserWarning, match="one-way delays"):
         assert of_file(tmp_path, "pingora_ms\n4\n") == Empirical((4_000,))
+
+
+HISTOGRAM = 'NAME_ms_bucket{le="8"} 9\nNAME_ms_bucket{le="+Inf"} 9\n'
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    "form",
+    [
+        "timestamp,NAME(ms)\n1,8\n2,8\n",
+        "# NAME\n8\n8\n",
+        "NAME_ms,count\n8,3\n9,1\n",
+        "percentile,NAME_ms\n0,2\n50,8\n100,9\n",
+        HISTOGRAM,
+    ],
+)
+def test_a_note_says_how_times_were_read_until_the_file_or_the_user_tells(form, tmp_path):
+    def median(name, key="delay", **keys):
+        (file := tmp_path / "times.csv").write_text(form.replace("NAME", name))
+        scenario = Scenario(**{key: {"kind": "samples", "file": str(file), **keys}})
+        return median_us(getattr(scenario, key))
+
+    with pytest.warns(UserWarning, match='one-way delays.*measured = "round-trip"') as caught:
+        unclear_us = median("latency")
+
+    assert len(caught) == 1
+    assert unclear_us == median("latency", measured="one-way") == median("one_way")
+    assert unclear_us == 2 * median("latency", measured="round-trip") == median("latency", "fsync")

@@ -1,16 +1,14 @@
 """The keys `column`, `unit` and `weights` of a file with measured times."""
 
 import pytest
+from delay_notes import ONLY_ONE_WAY_NOTE, other_notes
 from shell import in_process
 
 from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.sim.delays import Empirical, Quantiles
 
-pytestmark = [
-    pytest.mark.smoke,
-    pytest.mark.filterwarnings("error::paxos_des.support.text.InputWarning"),
-]
+pytestmark = [pytest.mark.smoke, ONLY_ONE_WAY_NOTE]
 
 COUNTED = Empirical((1_000, 1_000, 1_000, 5_000))
 SINGLE = Empirical((1_000, 5_000))
@@ -146,7 +144,11 @@ def test_a_scenario_file_and_the_command_line_take_them(samples, tmp_path):
 
     def run(*arguments):
         code, said, complaint = in_process("run", *arguments, "--set", "requests=3")
-        return code, [line for line in said.splitlines() if "latency" in line], complaint
+        return (
+            code,
+            [line for line in said.splitlines() if "latency" in line],
+            other_notes(complaint.splitlines()),
+        )
 
     expected = run("empty.toml", "--set", "delay=samples 1ms*3 5ms")
 
@@ -225,4 +227,4 @@ def test_a_benchmark_summary_is_not_silently_read_as_samples(labels, is_summary,
 
     Scenario(delay={"kind": "samples", "file": str(file), "column": 3, "unit": "us"})
 
-    assert len(recwarn) == is_summary
+    assert len(other_notes(one.message for one in recwarn)) == is_summary

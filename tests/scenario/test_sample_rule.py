@@ -4,6 +4,7 @@ import re
 import warnings
 
 import pytest
+from delay_notes import other_notes
 from shell import ROOT
 
 from paxos_des.errors import ScenarioError
@@ -34,7 +35,7 @@ def read(tmp_path, monkeypatch):
         (tmp_path / "times.csv").write_text(text, encoding="utf-8")
         with warnings.catch_warnings(record=True, action="always") as caught:
             delay = parse_delay({"kind": "samples", "file": "times.csv", **keys}, "delay")
-        return delay, [str(one.message) for one in caught]
+        return delay, other_notes(one.message for one in caught)
 
     return delay_and_warnings
 
@@ -202,7 +203,6 @@ def test_the_wording_of_the_messages(read, snapshot):
         ("10,5\n11,25\n", {}),
         ("0.012\n", {}),
         ("# in us\n12\n", {}),
-        ("pingora\n12\n", {}),
         ("host,rtt\na,2\nb,4\nSum,6\n", {}),
         ("seq,rtt\n1,2\n2,4\nTotal,6\n", {}),
         ("seq rtt\n1 2\n2 4\n3\n", {}),

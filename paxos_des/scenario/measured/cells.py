@@ -152,6 +152,13 @@ def says_round_trip(heading: str) -> bool:
     return bool(_ROUND_TRIP.search(fold_name(re.sub("(?<=ing)(?=[A-Z])", " ", heading))))
 
 
+def warn_unless_way_is_named(labels: Iterable[str], where: str) -> None:
+    """Say that a link's times are read as one-way delays, if no heading or remark tells."""
+    if not any(mentions_one_way(one) or says_round_trip(one) for one in labels):
+        advice = 'if they are round trips, set measured = "round-trip" (or "one-way" to confirm)'
+        warn_about_input(f"{where}: took the times as one-way delays; {advice}")
+
+
 def time_column(header: TableRow, columns: Sequence[int], where: str, advice: str = _RENAME) -> int:
     """Return which of several columns with numbers has the times."""
     likely = [at for at in columns if not _OTHER_QUANTITY.search(fold_name(header.at(at)))]

@@ -8,7 +8,12 @@ from typing import NamedTuple
 
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.cells import UNITS_US, require_measured, says_round_trip
+from paxos_des.scenario.measured.cells import (
+    UNITS_US,
+    require_measured,
+    says_round_trip,
+    warn_unless_way_is_named,
+)
 from paxos_des.scenario.measured.distributions import (
     counts_of_cumulative,
     delay_of_buckets,
@@ -54,13 +59,17 @@ def prometheus_delay(text: str, keys: SampleKeys, where: str, *, is_link: bool) 
     ways = 2 if keys.are_round_trips(by_default=is_link and says_round_trip(name)) else 1
     unit_us = Fraction(UNITS_US[keys.unit or units[-1]], ways)
     if any(line.part == "le" for line in lines):
-        return _of_histogram(lines, unit_us, where)
-    times = [
-        (_time_us(line.value, unit_us, line.place), _number(line.level, line.place))
-        for line in lines
-        if line.part == "quantile"
-    ]
-    return delay_of_percentiles(times, where)
+        delay = _of_histogram(lines, unit_us, where)
+    else:
+        times = [
+            (_time_us(line.value, unit_us, line.place), _number(line.level, line.place))
+            for line in lines
+            if line.part == "quantile"
+        ]
+        delay = delay_of_percentiles(times, where)
+    if is_link and not keys.measured:
+        warn_unless_way_is_named([name], where)
+    return delay
 
 
 def _series(text: str, where: str) -> dict[tuple[str, str], list[_Line]]:

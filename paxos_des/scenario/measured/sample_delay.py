@@ -40,8 +40,6 @@ def table_delay(table: SampleTable, text: str, *, is_link: bool) -> Empirical | 
     remarks = [one for one in cells.comments_in(text) if not (keys.unit and unit_in(one))]
     form, guess = cells.TimeFormat((), headings), says_so if is_link and not keys.measured else None
     form.warn_of_remarks(remarks, where, "set `unit` or `measured`", is_round_trip=guess)
-    if guess is False and re.search(r"(?i)(?<![a-z])ping", " ".join(headings)):
-        warn_about_input(f"{where}: took the times as one-way delays; to be sure, set `measured`")
     times = _Times(table, taken, headings, ways)
     times.check_rows()
     weights = times.weights()
@@ -60,6 +58,9 @@ def table_delay(table: SampleTable, text: str, *, is_link: bool) -> Empirical | 
     elif not has_unit and 0 < ways * median_us(delay) < _SMALL_US:
         advice = 'most are below 0.1 and may be seconds; set `unit` to "s" or "ms"'
         warn_about_input(f"{where}: took the times in ms, but {advice}")
+    if guess is False:
+        one_way = filter(cells.says_one_way, cells.comments_in(text))  # also beside a given unit
+        cells.warn_unless_way_is_named((*headings, *remarks, *one_way), where)
     return delay
 
 
