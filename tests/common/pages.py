@@ -24,7 +24,7 @@ settings.register_profile("pages", default, max_examples={sized(ci=25, full=100)
 settings.load_profile("pages")
 """
 """For the tests on a page: the default settings of Hypothesis, in CI with fewer examples."""
-_BLOCK = re.compile(r"(?ms)(?:\sas\s`(\w+\.\w+)`:\n\n)?^```(\w+)\n(.*?)^```$")
+BLOCK = re.compile(r"(?ms)(?:\sas\s`(\w+\.\w+)`:\n\n)?^```(\w+)\n(.*?)^```$")
 
 
 class Done(NamedTuple):
@@ -54,6 +54,13 @@ def changed(source: str, diff: str) -> str:
     old, new = _side(diff, "-"), _side(diff, "+")
     assert source.count(old) == 1, old
     return source.replace(old, new)
+
+
+def apply_diff(diff: str, files: dict[str, str], folder: Path) -> None:
+    """Change the one saved file that a diff fits, in `files` and in the folder."""
+    [file] = [one for one, source in files.items() if _side(diff, "-") in source]
+    files[file] = changed(files[file], diff)
+    (folder / file).write_text(files[file], encoding="utf-8")
 
 
 def commands(text: str) -> list[str]:
@@ -129,16 +136,14 @@ def follow(page: str, folder: Path) -> str:
     """
     (folder / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=1\n")
     files, printed, outputs = dict[str, str](), "", []
-    for name, kind, text in _BLOCK.findall(page):
+    for name, kind, text in BLOCK.findall(page):
         if name:
             files[name] = text
             (folder / name).write_text(text, encoding="utf-8")
         if kind == "diff":
             if (folder / "multi.py").exists():  # `init` has written it
                 files["multi.py"] = (folder / "multi.py").read_text(encoding="utf-8")
-            [file] = [one for one, source in files.items() if _side(text, "-") in source]
-            files[file] = changed(files[file], text)
-            (folder / file).write_text(files[file], encoding="utf-8")
+            apply_diff(text, files, folder)
         elif kind == "python":
             printed = run_python(text, folder)
         elif kind == "console":
