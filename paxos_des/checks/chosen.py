@@ -18,5 +18,10 @@ class ChosenValues:
         # Called with each command that is chosen for the first time, and the time.
         self.on_chosen: list[Callable[[Command, int], object]] = []
 
+    @property
+    def unknown(self) -> tuple[str, ...]:
+        """The fields of `Stats` that the run cannot tell."""
+        return ()
+
     def break_cycles(self) -> None:
         self.on_chosen.clear()

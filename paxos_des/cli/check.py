@@ -126,6 +126,7 @@ def _check_trace(
         reason = why_undecided(scenario, header.checks, verdicts, reasons)
     why_unknown = (suite.gap or reason) if verdict == "unknown" else None
     chart = _chart(trace, violations, scenario, svg)
+    chosen = None if "chosen" in suite.votes.unknown else suite.votes.commands.count
     if as_json:
         print_json(
             {
@@ -141,7 +142,7 @@ def _check_trace(
                 "violations": violations,
                 "gap": suite.gap,
                 "entries": count,
-                "chosen": suite.votes.commands.count,
+                "chosen": chosen,
             }
         )
         return EXIT_CODES[verdict]
@@ -150,8 +151,8 @@ def _check_trace(
         rows.insert(1, ("ended", suite.gap))
     else:
         rows[-1:-1] = reason_rows(reasons, None if may_violate else why_unknown)
-    if suite.votes.slots:
-        rows.insert(1, ("chosen", pluralize(suite.votes.commands.count, "command")))
+    if chosen:
+        rows.insert(1, ("chosen", pluralize(chosen, "command")))
     print_text(f"{trace}: {scenario.name}, {choices_of(header)}: {verdict}", "")
     print_table(rows)
     print_violations(violations)

@@ -180,6 +180,7 @@ def judge_trace(
 
     def judge(keys: dict[str, Any]) -> JudgedTrace:
         scenario, suite = make_suite(path, msgspec.structs.replace(header, scenario=keys))
+        suite.count_choices()
         return JudgedTrace(scenario, suite, *check_lines(suite, read_trace(path)[1]))
 
     today = judge(header.scenario)

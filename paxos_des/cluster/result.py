@@ -93,8 +93,8 @@ class RunTrace:
 
 
 class Stats(msgspec.Struct, frozen=True, kw_only=True):
-    """A run's counts and latencies. `chosen`, `chosen_slots` and `choose_us` are recorded only for
-    Paxos and its variants.
+    """A run's counts and latencies. For a custom protocol, a request is chosen when a value that
+    contains its `Request` has a quorum of `VoteCast`s.
     """
 
     messages: dict[str, int]  # number of messages sent, by type, without the network's duplicates
@@ -110,6 +110,7 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
     reply_us: Sequence[int]
     """Latency of each request, from its arrival at the client, in order of completion."""
     elections: int  # number of times a node began to consider itself primary
+    unknown: tuple[str, ...] = ()  # the fields that are only lower bounds, and that reports omit
     _repr_pretty_ = display_fields
 
     if not TYPE_CHECKING:  # pragma: no branch - or any name would pass
@@ -257,6 +258,7 @@ class StatsCollector:
         self._choose_us = array("q")
         self._reply_us = array("q")
         self._elections = 0
+        self._has_beliefs = False
         self._leased_reads = 0
         self.exceptions = ExceptionCounts(trace)
         votes.on_chosen.append(self._on_chosen)
@@ -265,7 +267,9 @@ class StatsCollector:
         trace.observe(PrimaryEvent, self._on_primary)
 
     def stats(self, cluster: Cluster) -> Stats:
-        summary = summary_of(cluster.scenario)
+        summary, unknown = summary_of(cluster.scenario), self._votes.unknown
+        if cluster.protocol.kinds:
+            unknown += ("leased_reads",) if self._has_beliefs else ("leased_reads", "elections")
         return Stats(
             messages=message_counts(cluster.network.sent_by_type, summary.counted_messages),
             events=cluster.env.executed_calls,
@@ -278,6 +282,7 @@ class StatsCollector:
             choose_us=self._choose_us,
             reply_us=self._reply_us,
             elections=self._elections,
+            unknown=unknown,
         )
 
     def _on_chosen(self, command: Command, at_us: int) -> None:
@@ -302,6 +307,7 @@ class StatsCollector:
         self._leased_reads += entry.slot is None
 
     def _on_primary(self, entry: PrimaryEvent) -> None:
+        self._has_beliefs = True
         self._elections += entry.primary == entry.node
 
 

@@ -71,6 +71,7 @@ def record_run(
         scenario, choices, trace, checks, stop_at=stop_at, is_quiet=not is_first
     )
     cluster, suite = simulation.cluster, simulation.suite
+    suite.count_choices(cluster.trace)
     collector = StatsCollector(cluster.trace, suite.votes, cluster)
     stall_reasons = summary_of(scenario).watch_stalls(cluster) if is_first else None
     readable = program_hooks().wording(cluster) if record == "trace" else None

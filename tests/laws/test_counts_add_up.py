@@ -55,8 +55,9 @@ def test_the_counts_of_run(number):
 
     assert_counts_of_trace(run)
     assert f"· {found['verdict']} " in text
-    for key in ("answered", "unanswered", "chosen"):
+    for key in ("answered", "unanswered", *(() if scenario.definition.kinds else ("chosen",))):
         assert number_in(text, f"{key} N (?:request|of)") == found[key] == getattr(run.stats, key)
+    assert found["chosen"] == (None if "chosen" in run.stats.unknown else run.stats.chosen)
     assert number_in(text, "for N events") == found["events"]
     assert all(f"{count} {kind}" in text for kind, count in found["messages"].items() if count)
 
