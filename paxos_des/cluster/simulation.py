@@ -33,6 +33,7 @@ from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.cluster.instance_checks import InstanceChecks
 from paxos_des.cluster.node_warnings import node_warnings
 from paxos_des.cluster.slow_start import Start, start_of
+from paxos_des.cluster.unknown_primary import why_primary_is_unknown
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
@@ -260,6 +261,8 @@ class Simulation:
             if isinstance(check, SomethingChosen) and check.verdict == "unknown":
                 check.activity = describe_activity(self.cluster)
         self._look_for_missing_clients()
+        if self._guard and (why := why_primary_is_unknown(self.cluster)) and self._is_whole:
+            self.suite.note_gap(why)
         if (watch := WATCH.get()) is not None and watch.open:
             watch.look(self.cluster, is_whole=self._is_whole)
         if self._guard is not None and self._guard.calls.found:

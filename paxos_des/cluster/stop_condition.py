@@ -7,6 +7,7 @@ from paxos_des.scenario.protocol.progress import LearningProgress
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, LearnEvent, NemesisEvent
+from paxos_des.sim.link_words import join_names
 from paxos_des.sim.trace import Trace
 
 
@@ -34,7 +35,7 @@ class StopCondition:
         self.is_met = False
         self.is_decided: Callable[[], bool] | None = None
         self._awaits_verdict = False
-        self._env = env
+        self._env, self._groups = env, scenario.groups
         self._settle_us = scenario.grace_period_us
         self._stop_when = scenario.stop_when
         self._unanswered = scenario.total_requests
@@ -73,15 +74,30 @@ class StopCondition:
             self._recovering.remove(name)
             self.check()
 
+    @property
+    def learners_awaited(self) -> list[NodeId]:
+        """The nodes that keep the run going after its last response, because they lack a value."""
+        if self._lacks is None or self._unanswered > 0:
+            return []
+        excused = self._excused | self._outside
+        return [name for name in self._lacks.who() if name not in excused]
+
+    def describe_wait(self) -> str:
+        """Return a half-sentence about the `learners_awaited`; nothing if there are none."""
+        if self.is_met or not self._may_end or not (names := self.learners_awaited):
+            return ""
+        for group, members in self._groups.items():
+            if len(members) > 1 and set(members) <= set(names):
+                names = [f"{group}-*", *(name for name in names if name not in members)]
+        return f'waiting for {join_names(names)} to learn every value (set stop_when = "answered")'
+
     def check(self) -> None:
         """End the run if nothing is missing."""
         if self.is_met or self._stop_when == "horizon" or not self._may_end:
             return
         if self._unanswered > 0 or self._is_idle or self._awaits_verdict:
             return
-        if self._lacks is not None and not (self._excused | self._outside).issuperset(
-            self._lacks.who()
-        ):
+        if self.learners_awaited:
             return
         self.is_met = True
         self._env.call_at(self._env.now + self._settle_us, self._end, None)

@@ -17,6 +17,7 @@ leave too few nodes permanently.
 
 from collections.abc import Mapping
 from functools import lru_cache
+from itertools import chain
 from numbers import Real
 from typing import Annotated, Any, Literal
 
@@ -37,6 +38,7 @@ from paxos_des.scenario.parse import (
     Text,
 )
 from paxos_des.scenario.protocol.partitions import SHAPES
+from paxos_des.scenario.protocol.topology import PRIMARY
 from paxos_des.scenario.rules import Table, key_of, unparse
 from paxos_des.scenario.triggers import AnyValue, Trigger
 from paxos_des.sim.choices import canonical_json
@@ -136,6 +138,13 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     def trigger(self) -> Trigger | None:
         """The step at which it begins. Then `at_us` is the time from which steps count."""
         return self.on or self.after
+
+    @property
+    def names_primary(self) -> bool:
+        """Whether it is aimed at the primary, or waits for one of its steps."""
+        steps = (step.node for step in (self.trigger, self.until) if step)
+        names = (*self.nodes, *chain(*self.groups), *steps, self.asks)
+        return PRIMARY in names or self.shape == "primary-alone"
 
     @property
     def is_scripted(self) -> bool:

@@ -531,7 +531,7 @@ def test_a_param_that_no_protocol_declares_is_rejected():
 def test_a_comparison_warns_once_of_a_fault_that_finds_no_primary(other):
     faults = [{"at": "450ms", "fail": "primary"}]
 
-    said = warnings_of(brief_sweep, {"protocol": [other, Leaderless]}, faults=faults)
+    said = warnings_of(brief_sweep, {"protocol": [other, Leaderless]}, faults=faults, rules=3)
 
     (line,) = (line for line in said.splitlines() if "believes()" in line)
     assert ("protocol=Leaderless" in line) == (other is Elects)

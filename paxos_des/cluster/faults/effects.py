@@ -24,6 +24,7 @@ class FaultEffect:
     has_target: bool = False  # it has found a node, link, timer or record
     has_changed: bool = False  # so far; `Effects.has_changed` also looks at what still lasts
     has_crashed_at_write: bool = False
+    has_lacked_primary: bool = False  # it has begun before any node named one
     is_cut_short: bool = False  # by the end of the nemesis
     missed_link: Place | None = None  # it began at time 0, after a message had left on this link
     # By number and hold: the part of the fault that lasts there, and the count at its start.
