@@ -13,7 +13,7 @@ from paxos_des.checks.suite import CHECKS, CLASSIC, FINAL_CHECKS, LAWS, SAFETY, 
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.node.values.encoding import encodable, to_json
-from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol.definition import USE_INVARIANTS, ProtocolDefinition
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import VERSION_WITH_CLASSES, Trace
@@ -51,6 +51,8 @@ def current_checks(scenario: Scenario, checks: Collection[str]) -> tuple[str, ..
     if checks is CHECKS:
         return CHECKS
     names = names_of_checks(checks)
+    if any(isinstance(one, Check) or callable(one) for one in names) and scenario.definition.kinds:
+        raise InputError(USE_INVARIANTS)
     if not OLD_CHECKS.isdisjoint(names):
         names = compat("old_keys").new_checks(names, known_checks(scenario))
     if set(names) == set(CHECKS):

@@ -112,8 +112,10 @@ def require_roles(groups: Collection[str], counts: Counts) -> None:
     raise error from None
 
 
-def replacements(groups: Collection[str], counts: Counts) -> str:
-    """Return the same counts as keys of a custom protocol, once for each way to assign groups."""
+def replacements(groups: Collection[str], counts: Counts, spelled_out: Collection[str] = ()) -> str:
+    """Return the same counts as keys of a custom protocol, once for each way to assign groups. A
+    key whose group is clear keeps its short form, unless it has to be `spelled_out`.
+    """
     roles = list(dict.fromkeys(_role_of(key) for key in counts if not counted_group(groups, key)))
     taken = [counted_group(groups, key) for key in ROLE_KEYS]
     are_options = all(count.syntax.startswith("--") for count in counts.values())
@@ -122,7 +124,8 @@ def replacements(groups: Collection[str], counts: Counts) -> str:
         assigned = dict(zip(roles, chosen, strict=True))
         parts = []
         for key, count in counts.items():
-            group = assigned.get(_role_of(key))
+            clear_group = counted_group(groups, key) if key in spelled_out else None
+            group = assigned.get(_role_of(key), clear_group)
             parts.append(count.with_key(f"{ROLE_KEYS[key]}.{group}" if group else key))
         alternatives.append("`" + (" " if are_options else "` and `").join(parts) + "`")
     if len(alternatives) > _ALTERNATIVES_MAX:

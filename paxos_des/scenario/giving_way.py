@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from paxos_des.scenario.keys import FIELDS, attribute_of
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.rules import unparse
+from paxos_des.sim.link_words import join_names
 
 if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 _LISTS = ("faults", "links", "clocks", "random_failures", "regions")
 _OF_PACING = ("think_min", "think_max", "interarrival_min", "arrival_rate", "request_timeout_max")
 """Keys that only refine others. Their defaults fit whatever a user sets for those."""
+_GROUP = re.compile(r"'(acceptor|leader)-")
 _NODE = re.compile(r"'([a-z]\w*-\d+)'")
 
 
@@ -46,6 +48,23 @@ def concession(
         default = unparse(attribute, draft.fields[attribute].default)
         return key, default, f"its key {key} is omitted"
     return None
+
+
+def why_preset_does_not_fit(draft: "Scenario", key: str) -> str | None:
+    """Explain a refusal of `key` if the preset names groups that a custom protocol lacks."""
+    groups = draft.definition.kinds
+    lacking: dict[str, set[str]] = {}
+    for one in filter(draft.is_set_by_preset, _LISTS) if groups else ():
+        named = _GROUP.findall(repr(unparse("", getattr(draft, one))))
+        if absent := {*named} - {*groups}:
+            lacking[one] = absent
+    if key not in lacking:
+        return None
+    needed, keys = join_names(sorted(set().union(*lacking.values()))), join_names(lacking)
+    return (
+        f"{key}: the scenario {draft.name} needs {needed} nodes, but this protocol has only "
+        f"{join_names(f'{group}-*' for group in groups)} (set {keys} for these)"
+    )
 
 
 def _missing(draft: "Scenario", value: object) -> Iterator[str]:

@@ -5,6 +5,8 @@ Each key that the scenario lists either applies, or is named in one warning:
 - Settings that the new protocol lacks are dropped, as are names of nodes that it does not have.
 - The counts of Paxos, such as `acceptors`, are dropped too, because released digests depend on the
   default sizes. They apply only if the scenario would be refused without them, as `wan` would.
+- `steady` lists no counts, but is shown with those of Paxos. They are named unless the user sets a
+  size, or a sweep takes that preset by default.
 - A class's own `operations` replace the workload of a preset, but not one that the user has set.
 """
 
@@ -15,6 +17,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.scenario.acceptor_counts import (
+    ACCEPTOR_KEYS,
     AS_SETTING,
     ROLE_KEYS,
     counted_group,
@@ -24,7 +27,7 @@ from paxos_des.scenario.acceptor_counts import (
 )
 from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.keys import FIELDS, parse_keys
-from paxos_des.scenario.own_protocol import ONLY_GROUP
+from paxos_des.scenario.own_protocol import ONLY_GROUP, short_name
 from paxos_des.scenario.protocol.definition import ProtocolSettings
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.rules import NodeCounts
@@ -37,8 +40,12 @@ if TYPE_CHECKING:
 Values = Mapping[str, Any]
 _WORKLOAD = ("state_machine", "operations", "key_count")
 _NAMING_NODES = ("nodes", "first_contact")
+_SIZES = ("nodes", "acceptors", "leaders")
 _RULES_OF_CHANGE = 4
 """The first rules under which a class brings its operations and its fellow roles."""
+SWEPT_PRESET = "steady"
+UNNAMED_PRESET = "unnamed preset"
+"""Among the keys for `setting_later`, this says that the user may not have chosen the preset."""
 _LATER: ContextVar[Values] = ContextVar("later_keys", default=MappingProxyType({}))
 _HELD: ContextVar[list[str] | None] = ContextVar("held_warnings", default=None)
 
@@ -126,6 +133,16 @@ def dropped_keys(values: Values, before: Values, listed: Collection[str]) -> dic
     return dropped
 
 
+def implied_counts(before: "Scenario", scenario: "Scenario") -> dict[str, object]:
+    """Return the counts of Paxos that a user may expect of a preset which does not list them."""
+    groups = scenario.definition.kinds if before._preset_name == SWEPT_PRESET else {}
+    stated = {str(key).partition(".")[0] for key in (*scenario.given_keys, *_LATER.get())}
+    if not groups or before.definition.kinds or stated & {*_SIZES, UNNAMED_PRESET}:
+        return {}
+    keys = ("acceptors", "leaders") if len(groups) > 1 else ("acceptors",)
+    return {key: getattr(before, key) for key in keys}
+
+
 def without_overridden(dropped: Values, keys: Collection[str]) -> dict[str, object]:
     """Return the dropped keys for which none of these `keys` gives a new value."""
     tables = {str(key).partition(".")[0] for key in keys}
@@ -150,7 +167,9 @@ def _unmet_counts(scenario: "Scenario", dropped: Values) -> dict[str, object]:
     return unmet
 
 
-def warn_of_dropped_keys(scenario: "Scenario", dropped: Values) -> None:
+def warn_of_dropped_keys(
+    scenario: "Scenario", dropped: Values, *, is_compared: bool = False
+) -> None:
     """Name the keys that a change of protocol has dropped, unless later keys make up for them."""
     dropped = without_overridden(dropped, _LATER.get())
     groups, counts = scenario.definition.kinds, {}
@@ -162,18 +181,31 @@ def warn_of_dropped_keys(scenario: "Scenario", dropped: Values) -> None:
             lacking.insert(0, key)
     clauses = []
     if counts:
+        # In a comparison, the counts of leaders are only for Paxos.
+        spelled_out = ROLE_KEYS.keys() - ACCEPTOR_KEYS.keys() if is_compared else ()
         clauses.append(
             f"{_have_no_effect(counts)}, because the scenario does not name this protocol "
-            f"(use {replacements(groups, counts)})"
+            f"(use {replacements(groups, counts, spelled_out)})"
         )
     if naming := [key for key in _NAMING_NODES if key in dropped]:
         clauses.append(f"{_have_no_effect(naming)}, because it was written for other nodes")
     if replaced := [key for key in _replaced_workload(vars(scenario)) if key in dropped]:
         clauses.append(f"the protocol's own operations replace its {join_names(replaced)}")
+    if (
+        groups
+        and scenario.is_set_by_preset("operations")
+        and not scenario.definition.declared.operations
+    ):
+        operations = join_names(name for name, _ in scenario.operations.weights)
+        clauses.append(
+            f"the protocol must implement {operations} of the {scenario.state_machine!r} state "
+            "machine, unless its class declares operations"
+        )
     if lacking:
         clauses.append(f"only the built-in Paxos uses {join_names(lacking)}")
     if clauses:
-        _warn(f"scenario {scenario.name}: {'; '.join(clauses)}")
+        protocol = f" with {short_name(scenario.protocol)}" if is_compared else ""
+        _warn(f"scenario {scenario.name}{protocol}: {'; '.join(clauses)}")
 
 
 def _have_no_effect(keys: Collection[str]) -> str:

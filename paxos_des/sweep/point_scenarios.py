@@ -18,12 +18,17 @@ from paxos_des.scenario.incomplete import is_complete
 from paxos_des.scenario.node_params import check_params
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol_change import (
+    SWEPT_PRESET,
+    warn_of_dropped_keys,
+    without_overridden,
+)
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.text import warn_about_input
 from paxos_des.sweep.server_search import with_fixed_timeout
 
-DEFAULT = "steady"
+DEFAULT = SWEPT_PRESET
 """The scenario that is swept if there is no other."""
 _RULES_OF_SEARCH = 4
 """Under earlier rules, a sweep's clients retry early instead of using a `server_search`."""
@@ -113,6 +118,7 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     protocol = _definition(changes["protocol"]) if "protocol" in changes else common.definition
     if not protocol.kinds:
         return _completed(common, changes)
+    varied = tuple(changes)
     if "failed_acceptors" in common.fields:
         _warn_of_unshared_leaders(common, protocol, changes)
         changes = _shared_counts(common, protocol, changes) | changes
@@ -125,6 +131,10 @@ def _with_changes(common: Scenario, changes: dict[str, Any]) -> Scenario:
     if "protocol" in changes and not is_resized and _sized_groups(common, protocol, changes):
         changes = {"nodes": _given_sizes(common, protocol)} | changes  # it may name only some
     scenario = _completed(common, changes)
+    if "protocol" in changes:
+        settled = (*varied, *common.given_keys.intersection((*ROLE_KEYS, *ROLE_KEYS.values())))
+        dropped = without_overridden(scenario._dropped, settled)
+        warn_of_dropped_keys(scenario, dropped, is_compared=True)
     if not failed:
         return scenario
     counts = {group_of(names[0]): count for names, count in scenario.failed_groups}
