@@ -125,3 +125,21 @@ class AppliesTwice(FewWrites):
 def test_the_results_decide_if_they_differ_from_the_log():
     assert verdict_of(LogsAnotherOrder, requests=4) == "ok"
     assert verdict_of(AppliesTwice, requests=4) == "violated"
+
+
+def test_the_model_gets_each_operation_once_if_the_log_explains_all_results():
+    asked = []
+
+    class Counted(FewWrites):
+        @staticmethod
+        def model(state, operation):
+            asked.append(operation)
+            return digits(state, operation)
+
+        def on_request(self, request):
+            if request.operation == "read":
+                self.learned(len(self.writes), request)
+            super().on_request(request)
+
+    assert verdict_of(Counted, requests=4) == "ok"
+    assert Counter(asked) == Counter([0, 1, 2, "read"])

@@ -10,7 +10,8 @@ its client gave up.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import accumulate
+from itertools import accumulate, pairwise
+from operator import attrgetter
 from typing import ClassVar, NamedTuple
 
 from msgspec.structs import replace
@@ -266,10 +267,20 @@ def _is_easily_ordered(operations: Sequence[ClientOperation], model: Model) -> b
     parsed = (parse_operation(model, it.operation) for it in operations)
     with suppress(ScenarioError):  # the exact search may never ask the model the same
         for _, indices, actions in _by_key(parsed):
-            search = Search(ObjectModel(model), actions, [operations[index] for index in indices])
+            own = [operations[index] for index in indices]
+            search = Search(ObjectModel(model), actions, own, finds_reads=_may_overlap(own))
             if search.run(min(_STEPS_PER_ANSWER * len(indices), STEPS_MAX)).verdict != "ok":
                 return False
         return True
+    return False
+
+
+def _may_overlap(operations: Sequence[ClientOperation]) -> bool:
+    """Return False if each operation completes before the next one begins, as in a log's order."""
+    in_order = sorted(operations, key=attrgetter("invoked"))
+    for earlier, later in pairwise(in_order):
+        if earlier.completed is None or earlier.completed >= later.invoked:
+            return True
     return False
 
 

@@ -23,11 +23,13 @@ from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
 from enum import Enum
 from inspect import isgeneratorfunction, unwrap
+from types import FunctionType
 from typing import Any
 
 from paxos_des.errors import ScenarioError, describe_exception, refuse, refuse_failed, short_repr
 from paxos_des.node.values import copy_of, recorded, value_key
 from paxos_des.node.values.restoring import restored
+from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.own_errors import raise_unless_users
 from paxos_des.support.reachable_code import code_of
@@ -93,6 +95,17 @@ _OF_EACH_TYPE: tuple[object, ...] = (0, 0.0, "", b"", {})
 
 def sees_result(model: Callable[..., Any]) -> bool:
     """Whether a model has the second form. If the third argument is optional, it has to yield."""
+    if isinstance(model, FunctionType):  # another callable may be unhashable
+        return _function_sees_result(model)
+    return _sees_result(model)
+
+
+@code_cache(maxsize=16)  # each run asks, and reading a signature is slow
+def _function_sees_result(model: FunctionType) -> bool:
+    return _sees_result(model)
+
+
+def _sees_result(model: Callable[..., Any]) -> bool:
     try:
         # A decorator may add an argument, so the outer function counts.
         found = signature_of(model, follow_wrapped=False)

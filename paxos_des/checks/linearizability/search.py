@@ -320,7 +320,8 @@ class Search:
     """A search for an order that explains the operations on one object.
 
     `actions` says what each of the operations does: see `parse_operation`. `hidden` has those
-    that are given with an unknown outcome, although they have a result.
+    that are given with an unknown outcome, although they have a result. `finds_reads` first asks a
+    user's model which operations only read, which pays only if operations overlap.
     """
 
     def __init__(
@@ -329,6 +330,8 @@ class Search:
         actions: Sequence[Action],
         operations: Sequence[ClientOperation],
         hidden: Collection[int] = (),
+        *,
+        finds_reads: bool = True,
     ) -> None:
         found = _object_of(model, actions, operations, hidden)
         self._after = found.after
@@ -345,7 +348,7 @@ class Search:
         self._unknown: dict[int, list[int]] = defaultdict(list)
         self._failed: dict[tuple[int, frozenset[int], int], list[frozenset[int]]] = {}
 
-        quiet = found.kinds_of_reads() if callable(model.kind) else set()
+        quiet = found.kinds_of_reads() if callable(model.kind) and finds_reads else set()
         reads: dict[int, None] = {}
         changes: dict[int, None] = {}
         # An operation that is invoked at the same moment as another completes overlaps it.
