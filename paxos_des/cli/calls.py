@@ -13,6 +13,10 @@ from typing import Any
 from paxos_des.cli.options import STANDARD_OUTPUT
 from paxos_des.cli.verbosity import is_verbose, verbosity
 from paxos_des.errors import InputError, describe_input, mismatch, printable
+from paxos_des.support.diagnostics import (
+    Policy,
+    current_reporter,
+)
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 _PRINTABLE = ("trace", "html", "svg", "csv")
@@ -31,6 +35,8 @@ def takes_scenario(command: str, params: dict[str, Any]) -> bool:
 def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     """Import the plugins and a command, and call it; with a name, for this scenario or file."""
     began_s = time.monotonic()
+    ignore, error, strict = (params.pop(key, ()) for key in ("ignore", "error", "strict"))
+    current_reporter().policy = Policy.of(ignore, error, strict=bool(strict))
     _import_plugins(params.pop("plugins", ()))
     if name is not None:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}

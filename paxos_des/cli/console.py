@@ -26,6 +26,9 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cli.options import STANDARD_OUTPUT, wrap_command
 from paxos_des.errors import printable
 from paxos_des.report.layout import wrap_line
+from paxos_des.support.diagnostics import (
+    current_reporter,
+)
 from paxos_des.support.shell_words import is_windows
 
 if TYPE_CHECKING:
@@ -90,7 +93,13 @@ def file_for(path: Path) -> Iterator[Path]:
             output.write(file.read_bytes().decode())
 
 
-def print_json(document: object) -> None:
+def print_json(document: Mapping[str, object]) -> None:
+    """Print the result of a command, with its diagnostics."""
+    print_listing({**document, "diagnostics": current_reporter().diagnostics})
+
+
+def print_listing(document: object) -> None:
+    """Print JSON as it is, such as a list of built-in things by their names."""
     text = msgspec.json.format(msgspec.json.encode(document), indent=1).decode()
     output = _DATA_OUTPUT.get(sys.stdout)
     if codecs.lookup(getattr(output, "encoding", None) or "utf-8").name != "utf-8":

@@ -13,12 +13,16 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
 )
+from paxos_des.cli.diagnostics import print_strict, strict_key
 from paxos_des.cli.files import page_beside, save_with_test, scenario_of
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.search.exploring import explore as search
 from paxos_des.search.failures.free_files import save_in_free_file
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.shrinking.shrink import shrink, signature
+from paxos_des.support.diagnostics import (
+    current_reporter,
+)
 
 TELL_EVERY_S = 5
 SHRINK_RUNS = 2_000
@@ -60,14 +64,15 @@ def explore(
     if out is not None and found.failure is not None:
         failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
         file = save_in_free_file(failure, out / f"{signature(failure)}.json", save_with_test)
+    judged = current_reporter().judge(found.verdict)
     if as_json:
         if file is not None:
             page_beside(failure, file)
         names = "verdict", "reason", "complete", "states", "steps"
         document = {name: getattr(found, name) for name in names}
         document |= {"scope": str(found.scope), "not_covered": found.scope.not_covered}
-        print_json(document | {"failure": file and str(file)})
-        return EXIT_CODES[found.verdict]
+        print_json(document | {"failure": file and str(file)} | strict_key(judged))
+        return EXIT_CODES[judged.verdict]
     print_table(
         [
             (found.verdict, found.reason),
@@ -86,4 +91,5 @@ def explore(
         print_text("To save this counterexample with an HTML report, add --out DIR.")
     elif found.verdict == "violated":
         print_text("The simulator could not reproduce these events, so there is no failure file.")
-    return EXIT_CODES[found.verdict]
+    print_strict(judged)
+    return EXIT_CODES[judged.verdict]

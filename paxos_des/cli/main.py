@@ -22,9 +22,12 @@ from paxos_des.cli.calls import INTERRUPTED, UNKNOWN, WRONG_INPUT
 from paxos_des.cli.commands import PROGRAM, usage_message
 from paxos_des.cli.stopwatch import WAITED
 from paxos_des.errors import InputError, NotSimulatedError, from_outside, printable
+from paxos_des.support.diagnostic_kinds import InputWarning
+from paxos_des.support.diagnostics import (
+    reporting,
+)
 from paxos_des.support.first_release import compat
 from paxos_des.support.shell_words import is_windows
-from paxos_des.support.text import InputWarning
 
 SKIP = 125
 """Tells `git bisect run` that a commit cannot be tested."""
@@ -153,19 +156,21 @@ def _invoke(command: click.Command, arguments: list[str]) -> int:
 
 @contextmanager
 def _short_warnings() -> Iterator[None]:
-    """Print what was assumed about a file once, in one line."""
+    """Print each diagnostic once, in one line, unless the command's report has shown it."""
     show_other, shown = warnings.showwarning, set()
 
     def show(message: Warning | str, *details: Any, **more: Any) -> None:  # noqa: ANN401 - passed on
-        if not isinstance(message, InputWarning):
+        if (diagnostic := getattr(message, "diagnostic", None)) is None:
             show_other(message, *details, **more)
-        elif str(message) not in shown:
-            shown.add(str(message))
-            _complain(str(message))
+        elif diagnostic not in shown:
+            shown.add(diagnostic)
+            _complain(str(diagnostic))
 
-    with warnings.catch_warnings(action="always", category=InputWarning):
+    with warnings.catch_warnings(action="always", category=InputWarning), reporting() as reporter:
         warnings.showwarning = show
         yield
+    for diagnostic in reporter.unshown:
+        _complain(str(diagnostic))
 
 
 def _discard_unwritable_output() -> None:

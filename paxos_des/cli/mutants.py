@@ -5,7 +5,7 @@ import inspect
 from paxos_des.cli.console import (
     Row,
     print_command,
-    print_json,
+    print_listing,
     print_page,
     print_table,
     print_text,
@@ -18,11 +18,11 @@ from paxos_des.search.failures.shell_commands import plugin_options, shell_comma
 
 def mutants(*, name: str | None, as_json: bool) -> int:
     if name is None and as_json:
-        print_json({one.name: _document(one) for one in MUTANTS.values()})
+        print_listing({one.name: _document(one) for one in MUTANTS.values()})
     elif name is None:
         _write_list()
     elif as_json:
-        print_json(_document(mutant_named(name)))
+        print_listing(_document(mutant_named(name)))
     else:
         _write_page(mutant_named(name))
     return 0

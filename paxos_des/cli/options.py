@@ -216,6 +216,17 @@ TRUST = Option(
     help="Import the protocol that the file names, even if its code is outside your project. "
     "Importing executes that code.",
 )
+DIAGNOSTICS = (
+    Option(
+        ["--ignore"], multiple=True, metavar="KIND", help="Silence a kind of warning, or `all`."
+    ),
+    Option(["--error"], multiple=True, metavar="KIND", help="Fail on a kind of warning, or `all`."),
+    Option(
+        ["--strict"],
+        is_flag=True,
+        help="Fail on serious warnings, and in `fuzz` on stuck or advisory runs.",
+    ),
+)
 PLUGIN = Option(
     ["--plugin", "plugins"],
     multiple=True,

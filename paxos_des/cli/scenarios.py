@@ -3,7 +3,7 @@
 import posixpath
 import re
 
-from paxos_des.cli.console import Row, print_json, print_table, print_text
+from paxos_des.cli.console import Row, print_listing, print_table, print_text
 from paxos_des.cli.key_help import KEY_GROUPS, described_keys
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.names import did_you_mean
@@ -26,7 +26,7 @@ def scenarios(*, name: str | None = None, lists_keys: bool = False, as_json: boo
     elif name is not None:
         _print_scenario(name, as_json=as_json)
     elif as_json:
-        print_json({name: _summary(name) for name in Scenario.names()})
+        print_listing({name: _summary(name) for name in Scenario.names()})
     else:
         print_table((name, _summary(name)) for name in Scenario.names())
     return 0
@@ -50,7 +50,7 @@ def _print_scenario(name: str, *, as_json: bool) -> None:
         raise InputError(message)
     if as_json:
         keys = Scenario.named(name).to_dict()
-        print_json({"name": name, "summary": _summary(name), "scenario": keys})
+        print_listing({"name": name, "summary": _summary(name), "scenario": keys})
     else:
         print_text(*(SHIPPED / f"{name}.toml").read_text(encoding="utf-8").splitlines())
 
@@ -73,7 +73,7 @@ def _print_keys(*, as_json: bool) -> None:
             scope = "Paxos only; " if key.is_paxos_only else ""
             tables[group].append((f"  {name}", f"{text}  [{scope}default: {default}]"))
     if as_json:
-        print_json(document)
+        print_listing(document)
         return
     print_text(
         "Set a key with --set KEY=VALUE, in a TOML file, or in Scenario(KEY=VALUE). Times need a "

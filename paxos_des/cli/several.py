@@ -18,6 +18,11 @@ from paxos_des.errors import InputError, mismatch, printable
 from paxos_des.scenario.scenario import names_file
 from paxos_des.search.failures.lookup import only_failure
 from paxos_des.support.child_processes import process_pool
+from paxos_des.support.diagnostics import (
+    Diagnostic,
+    Policy,
+    current_reporter,
+)
 from paxos_des.support.file_kinds import JUDGED, files_in
 
 _WORST_FIRST = ("refused", "violated", "unknown", "ok")
@@ -39,15 +44,18 @@ def call_for_each(
         return call_command(command, only_failure(names), params)
     if option:
         raise InputError(mismatch(f"--{option}", f"one {wanted}", f"{len(names):,}"))
+    Policy.of(params.get("ignore", ()), params.get("error", ()), strict=False)  # refuse a typo once
     import_module(f"{__package__}.{command}")  # once, if the processes are forked
-    results = []
+    results: list[dict[str, Any]] = []
     for name in dict.fromkeys(names):
         call = partial(call_command, command, name, params | {"as_json": True})
         judged = _judge_apart(name, partial(main, ["--json"], call))
         results.append(result := {"file": printable(name)} | judged)
         if not params["as_json"]:
-            print_text(": ".join(filter(None, (name, result["verdict"], _reason(result)))))
-    counts = Counter(one["verdict"] for one in results)
+            print_text(": ".join(filter(None, (name, _verdict(result), _reason(result)))))
+    counts = Counter(map(_verdict, results))
+    found = (Diagnostic(**one) for result in results for one in result.get("diagnostics", ()))
+    current_reporter().diagnostics += dict.fromkeys(found)  # each process has printed its own
     verdicts = [one for one in _WORST_FIRST if counts[one]]
     if params["as_json"]:
         totals = {one: counts[one] for one in _WORST_FIRST}
@@ -83,11 +91,16 @@ def _output(call: Callable[[], int]) -> tuple[int, str, str]:
     return code, printed.getvalue(), said.getvalue()
 
 
+def _verdict(result: dict[str, Any]) -> str:
+    return str(result.get("strict", result)["verdict"])
+
+
 def _reason(result: dict[str, Any]) -> str:
     reasons = (
         *map(result.get, ("reason", "message", "gap")),
         result.get("difference") and "it is not reproducible",
         *(f"{one['check']}: {one['message']}" for one in result.get("violations", ())),
         *result.get("reasons", {}).values(),
+        ", ".join(result.get("strict", {}).get("reasons", ())),
     )
     return "; ".join((next(filter(None, reasons), ""), *result.get("notes", ())))

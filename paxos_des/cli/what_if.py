@@ -3,7 +3,6 @@
 If `--set horizon` ends the run before the violation occurred, the verdict is `unknown`.
 """
 
-import warnings
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -37,6 +36,7 @@ from paxos_des.search.failures.shell_commands import as_found
 from paxos_des.search.failures.size_limits import check_size
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import format_duration
+from paxos_des.support.diagnostics import reporting
 
 Notes = list[tuple[str, str]]
 """Rows that say how a run differs from the one that was saved."""
@@ -153,7 +153,7 @@ class WhatIf:
     def _run_with(self, settings: Sequence[str], failure: Failure) -> Run | None:
         """Return None if there is no such run, as when one setting needs another."""
         try:
-            with quiet_nodes(), warnings.catch_warnings(action="ignore"):
+            with quiet_nodes(), reporting(is_silent=True):
                 return replace(self, settings=settings)._changed(failure)[0].replay()
         except Exception as error:  # noqa: BLE001 - the command reports those of its own run
             raise_if_from_outside(error)  # also the end of `limited_time`

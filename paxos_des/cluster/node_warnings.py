@@ -9,32 +9,24 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.slow_start import timeout_users
 from paxos_des.node import Receive, Request
 from paxos_des.node.runtime.inbox import Inbox
+from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.sim.describe import format_duration
-
-COMMON_SHARE = 0.25
-"""A search or a test repeats a warning only if this share of its runs has it. In a few runs, faults
-alone can make a correct process miss its messages."""
-IGNORED_ATTRIBUTES = "ignored attributes"
-"""This warning may be a disagreement, so a single run is enough."""
+from paxos_des.support.diagnostics import (
+    Diagnostic,
+)
 
 
-def node_warnings(cluster: Cluster) -> dict[str, str]:
-    """Return the warnings by subject. They name classes, not nodes, so that runs can be counted."""
-    roster, found = cluster.roster, {}
+def node_warnings(cluster: Cluster) -> list[Diagnostic]:
+    """Return the warnings. They name classes, not nodes, so that runs can be counted."""
+    roster, found = cluster.roster, [*ignored_attributes(cluster.roster)]
     if roster.has_long_timer:
         unit = ", or shorten env.timeout with time_unit" if timeout_users(roster) else ""
-        found["long timer"] = (
+        text = (
             f"a timeout never fires, because it is longer than the horizon of "
             f"{format_duration(roster.horizon_us)}: times are in seconds (raise horizon{unit})"
         )
-    if differing := roster.ignored_attributes.differing:
-        found[IGNORED_ATTRIBUTES] = "; ".join(
-            f"nodes learn {owner} values that differ only in `{name}`, which is not a field, so "
-            "they count as equal (declare it as a field if it is part of the value; otherwise, "
-            "keep it in the node or in a cached_property)"
-            for owner, name in differing
-        )
+        found.append(Diagnostic("long-timer", "horizon", text))
     is_inactive = None in (roster.first_contact_us, roster.first_learned_us)
     for name in roster.names:
         runtime = roster.runtimes[name]
@@ -42,21 +34,34 @@ def node_warnings(cluster: Cluster) -> dict[str, str]:
         if runtime.inbox is not None and runtime.inbox.bypassed_us:
             for kind in _starved_of(cluster, runtime, runtime.inbox):
                 handler = "on_request" if kind is Request else "on_message"
-                found[f"{owner} {kind.__name__}"] = (
+                text = (
                     f"a process of {owner} waits for {kind.__name__} in vain: {handler} takes each "
                     f"message that arrives while no process is waiting (remove {handler}, or let "
                     "it put messages in a Store that the process reads)"
                 )
+                found.append(Diagnostic("starved-process", f"{owner} {kind.__name__}", text))
         if is_inactive and runtime.has_made_node and _has_unrun_environment(runtime.node):
-            found[f"{owner} environment"] = (
+            text = (
                 f"nothing runs the simpy.Environment that {owner} has created: remove it, and "
                 "start its processes in the self.env that the node already has"
             )
+            found.append(Diagnostic("unrun-environment", owner, text))
     for kind in cluster.protocol.classes:
         module = sys.modules.get(kind.__module__)
         if module is not None and _is_unrun(vars(module).get("env")):
-            found["global environment"] = "nothing runs the module-level `env`: use self.env"
-    return found
+            text = "nothing runs the module-level `env`: use self.env"
+            found.append(Diagnostic("unrun-environment", "env", text))
+    return list(dict.fromkeys(found))
+
+
+def ignored_attributes(roster: Roster) -> Iterator[Diagnostic]:
+    for owner, name in roster.ignored_attributes.differing:
+        text = (
+            f"nodes learn {owner} values that differ only in `{name}`, which is not a field, so "
+            "they count as equal (declare it as a field if it is part of the value; otherwise, "
+            "keep it in the node or in a cached_property)"
+        )
+        yield Diagnostic("ignored-attribute", f"{owner}.{name}", text)
 
 
 def _starved_of(cluster: Cluster, runtime: Runtime, inbox: Inbox) -> Iterator[type]:

@@ -19,6 +19,9 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.events import CONTINUES, STOPS, ErrorEvent
 from paxos_des.sim.trace import Recording, Trace
+from paxos_des.support.diagnostics import (
+    Diagnostic,
+)
 from paxos_des.support.own_errors import own_error
 
 
@@ -36,8 +39,7 @@ class RunRecord(NamedTuple):
     own_error: str | None  # a bug of the simulator that ended the run
     states: dict[str, str]  # of the machines, at the end
     # Only a first run has the rest.
-    stalls: dict[str, str]  # see `Summary.watch_stalls`
-    node_warnings: dict[str, str]
+    diagnostics: tuple[Diagnostic, ...]
     start: Start | None
 
 
@@ -92,12 +94,13 @@ def record_run(
             elif suite.gap is None:
                 trace.add(ErrorEvent, cluster.env.now, "", *describe_gap(own))
             simulation.finish()
-        histories, stalls = cluster.histories(), {}
+        histories, diagnostics = cluster.histories(), simulation.diagnostics
         if stall_reasons is not None and not suite.violations:
-            stalls = stall_reasons(collector.stats(cluster).unanswered)
-        hints = (simulation.warnings, simulation.protocol_start) if is_first else ({}, None)
+            stalls = stall_reasons(collector.stats(cluster).unanswered).items()
+            diagnostics += tuple(Diagnostic("stalling-setting", *stall) for stall in stalls)
+        hints = (diagnostics, simulation.protocol_start) if is_first else ((), None)
         states: dict[str, str] = {name: one.state for name, one in cluster.machines.items()}
     return RunRecord(
         cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,
-        readable, None if own is None else str(own), states, stalls, *hints,
+        readable, None if own is None else str(own), states, *hints,
     )  # fmt: skip

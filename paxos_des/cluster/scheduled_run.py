@@ -23,7 +23,6 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.faults.fault_injector import injection
-from paxos_des.cluster.node_warnings import IGNORED_ATTRIBUTES
 from paxos_des.cluster.overrides import timing_overrides
 from paxos_des.cluster.result import ExceptionCounts
 from paxos_des.cluster.run import simulate
@@ -222,8 +221,7 @@ def run_scheduled(
         scenario, verdict, violation, signature.digest(), operations, env, verdicts,
         ends_in_time=ends_in_time, reached=simulation.cluster.roster.reached, reasons=reasons,
         no_contact=simulation.no_contact, tolerated=exceptions.tolerated, logged=exceptions.logged,
-        warnings=tuple(simulation.warnings.values()),
-        ignored_attributes=simulation.warnings.get(IGNORED_ATTRIBUTES),
+        diagnostics=simulation.diagnostics,
         missing_clients=suite.missing_clients,
         situations=situations.at_end(is_progress_judged=False),
         sent=simulation.cluster.network.sent_by_type,

@@ -26,12 +26,12 @@ from paxos_des.cluster.check_selection import (
     make_check_suite,
 )
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.contact import describe_activity, why_clients_are_missing, why_no_contact
+from paxos_des.cluster.contact import describe_activity, why_clients_are_missing
+from paxos_des.cluster.diagnostics import after_run
 from paxos_des.cluster.guard.dropped_calls import DroppedCall
 from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.cluster.instance_checks import InstanceChecks
-from paxos_des.cluster.node_warnings import node_warnings
 from paxos_des.cluster.slow_start import Start, start_of
 from paxos_des.cluster.unknown_primary import why_primary_is_unknown
 from paxos_des.errors import InputError, mismatch
@@ -45,6 +45,9 @@ from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
+from paxos_des.support.diagnostics import (
+    Diagnostic,
+)
 from paxos_des.support.own_errors import own_error
 
 _NO_CONTEXT = nullcontext()  # a short run would make five
@@ -112,7 +115,7 @@ class Simulation:
         self._has_ended = False  # the block has
         self.no_contact: str | None = None  # see `Run`; `finish` sets it
         self.protocol_start: Start | None = None  # likewise, for a custom protocol
-        self.warnings: dict[str, str] = {}  # likewise: see `node_warnings`
+        self.diagnostics: tuple[Diagnostic, ...] = ()  # likewise
         self._guard = Guard(self.cluster, is_quiet=is_quiet) if scenario.has_user_code else None
         self._instance_checks: InstanceChecks | None = None
         if self._guard is not None:
@@ -267,10 +270,7 @@ class Simulation:
             watch.look(self.cluster, is_whole=self._is_whole)
         if self._guard is not None and self._guard.calls.found:
             self._report_dropped_calls(sorted(self._guard.calls.found))
-        if self._guard is not None and not self._guard.hosts_library:
-            self._look_at_nodes()
-        if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
-            self.no_contact = why
+        self._look_at_nodes()
 
     def _look_for_missing_clients(self) -> None:
         """Keep a run from being "ok" if a process could have received requests, but got none."""
@@ -282,9 +282,14 @@ class Simulation:
                 self.suite.note_missing_clients(why)
 
     def _look_at_nodes(self) -> None:
-        if (found := node_warnings(self.cluster)) and (self._is_whole or self._is_stalled):
-            self.warnings = found
-        if self.cluster.protocol.kinds:
+        has_own_nodes = self._guard is not None and not self._guard.hosts_library
+        found = tuple(after_run(self.cluster, self.suite, has_own_nodes=has_own_nodes))
+        if found and (self._is_whole or self._is_stalled):
+            self.diagnostics = found
+            self.no_contact = (
+                next((one.text for one in found if one.kind == "no-contact"), "") or None
+            )
+        if has_own_nodes and self.cluster.protocol.kinds:
             self.protocol_start = start_of(self.cluster)
 
     def _report_dropped_calls(self, calls: list[DroppedCall]) -> None:

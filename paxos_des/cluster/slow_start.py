@@ -17,10 +17,9 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.support.code_caches import code_cache
+from paxos_des.support.diagnostic_kinds import NEARLY_ALL
 from paxos_des.support.reachable_code import code_of
 
-IDLE_SHARE = 0.9
-"""A protocol is idle if it is so in this share of the runs. A random timeout is sometimes short."""
 USUAL_START_US = 500_000
 """The advice scales time until the protocol starts within the length of the longest usual fault."""
 
@@ -147,6 +146,6 @@ def _advice(env_users: tuple[type, ...], start_us: int, *, has_nemesis: bool) ->
 
 def common_reason(reasons: Counter[str], runs: int) -> str | None:
     """Return the most frequent advice, if nearly all runs have some."""
-    if not runs or reasons.total() < IDLE_SHARE * runs:
+    if not runs or reasons.total() < NEARLY_ALL * runs:
         return None
     return max(sorted(reasons), key=reasons.__getitem__)

@@ -8,7 +8,7 @@ class NameDeprecationWarning(InputWarning, DeprecationWarning):
 
 
 def notify(message: str) -> None:
-    warn_about_input(message, NameDeprecationWarning)
+    warn_about_input(message, "usage", NameDeprecationWarning)
 
 
 def renamed(old: str, new: str) -> None:

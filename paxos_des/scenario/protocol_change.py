@@ -69,7 +69,7 @@ def setting_later(keys: Values) -> Iterator[None]:
 
 def _warn(warning: str) -> None:
     if (held := _HELD.get()) is None:
-        warn_about_input(warning)
+        warn_about_input(warning, "idle-setting")
     else:
         held.append(warning)
 

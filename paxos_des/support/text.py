@@ -5,14 +5,15 @@ Keeps the cells of a CSV file from being taken for formulas.
 import codecs
 import io
 import re
-import sys
-import warnings
 from collections.abc import Iterator
 from pathlib import Path
-from traceback import walk_stack
 
 from paxos_des.errors import InputError
-from paxos_des.names import is_of_package
+from paxos_des.support.diagnostic_kinds import InputWarning as InputWarning  # noqa: PLC0414 - it was defined here
+from paxos_des.support.diagnostics import (
+    Diagnostic,
+    warn,
+)
 
 DATA_BYTES_MAX = 2**26
 """Maximum size of a client history, and of a file with measured times."""
@@ -41,21 +42,11 @@ _WINDOWS_1252 = {
 """The character for each byte that `surrogateescape` has kept."""
 
 
-class InputWarning(UserWarning):
-    """Says what was assumed about a file. The command line prints it as one line."""
-
-
-def warn_about_input(message: str, category: type[InputWarning] = InputWarning) -> None:
-    """Issue a warning that points at the user's line."""
-    level = 2
-    for frame, _ in walk_stack(sys._getframe(1)):
-        if "importlib._bootstrap" in frame.f_code.co_filename:  # `warn` skips these frames
-            continue
-        module = frame.f_globals.get("__name__")
-        if not is_of_package(module) and module != "contextlib":  # it wraps some of our functions
-            break
-        level += 1
-    warnings.warn(message, category, stacklevel=level)
+def warn_about_input(
+    message: str, kind: str = "input-assumption", category: type[Warning] = InputWarning
+) -> None:
+    """Report a diagnostic that needs no run."""
+    warn(Diagnostic(kind, "", message), category)
 
 
 def decode_text(

@@ -174,7 +174,8 @@ def _keeps_own_size(
     has_own_size = "nodes" in common.given_keys and given.keys() == {group} and not is_translated
     is_kept = "protocol" in changes and has_own_size
     if is_kept and given[group] != changes["acceptors"]:
-        warn_about_input(f"acceptors does not resize a custom protocol with nodes={given[group]}")
+        text = f"acceptors does not resize a custom protocol with nodes={given[group]}"
+        warn_about_input(text, "idle-setting")
     return is_kept
 
 
@@ -196,7 +197,8 @@ def _shared_counts(
         for key, count in counts.items():
             if count and key not in changes:
                 groups = ", ".join(protocol.kinds)
-                warn_about_input(f"{key} applies to none of {groups} (set {ACCEPTOR_KEYS[key]})")
+                text = f"{key} applies to none of {groups} (set {ACCEPTOR_KEYS[key]})"
+                warn_about_input(text, "idle-setting")
         return {}
     if "acceptors" in given and group not in sized:
         counts["acceptors"] = common.acceptors
@@ -211,7 +213,8 @@ def _warn_of_unshared_leaders(
     if group := counted_group(protocol.kinds, "leaders"):
         for key in ("leaders", "failed_leaders"):
             if key in given and key not in changes and (own := ROLE_KEYS[key]) not in given:
-                warn_about_input(f"in a comparison, {key} is only for Paxos (set {own}.{group})")
+                text = f"in a comparison, {key} is only for Paxos (set {own}.{group})"
+                warn_about_input(text, "idle-setting")
 
 
 def _sized_groups(

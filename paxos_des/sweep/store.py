@@ -1,13 +1,14 @@
 """The folder of a sweep: its finished points, its table, and the results of earlier sweeps."""
 
 import json
-import warnings
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from io import BytesIO
 from itertools import count
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import numpy as np
 import pandas as pd
 import pyarrow as pa
@@ -15,17 +16,24 @@ import pyarrow.parquet as pq
 
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.search.failures.free_files import write_in_free_file
+from paxos_des.support.diagnostics import (
+    Diagnostic,
+    reporting,
+    warn,
+)
 from paxos_des.support.files import reject_os_errors, short_path, write_bytes
 from paxos_des.sweep.client_downtime import (
     UNOBSERVED,
 )
+from paxos_des.sweep.diagnostics import TaskNotes
 from paxos_des.sweep.message_counts import COUNTS, count_columns
 from paxos_des.sweep.metrics import Row
 from paxos_des.sweep.provenance import ATTRIBUTE, may_stop_clients, provenance_of, scenarios_of
 
 TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 FIGURE, EARLIER = "service", "earlier"
-_NUMERIC = b"numeric_metrics"
+DIAGNOSTICS = "diagnostics"
+_NUMERIC, _NOTES, _ATTRS = b"numeric_metrics", b"notes", b"PANDAS_ATTRS"
 
 
 class Values(np.ndarray[Any, Any]):
@@ -61,7 +69,9 @@ class ResultStore:
     def __contains__(self, key: str) -> bool:
         return self._read(key) is not None
 
-    def add(self, key: str, rows: list[Row], numeric_metrics: list[str]) -> None:
+    def add(
+        self, key: str, rows: list[Row], numeric_metrics: list[str], notes: list[TaskNotes]
+    ) -> None:
         """Keep the rows of a finished point, and which custom metrics were not booleans."""
         for row in rows:
             if self._folder is not None and row["failure"] is not None:
@@ -70,7 +80,7 @@ class ResultStore:
                 row["failure"] = file.name
         # Arrow takes the columns of the first row, which lacks some if its run has a violation.
         columns = dict.fromkeys(column for row in rows for column in row)
-        metadata = {_NUMERIC: json.dumps(numeric_metrics)}
+        metadata = {_NUMERIC: json.dumps(numeric_metrics), _NOTES: msgspec.json.encode(notes)}
         table = pa.Table.from_pylist([columns | row for row in rows], metadata=metadata)
         if self._folder is None:
             self._tables[key] = table
@@ -84,17 +94,21 @@ class ResultStore:
             names.update(json.loads(self._read(key).schema.metadata[_NUMERIC]))
         return sorted(names)
 
-    def table(self, keys: Iterable[str], provenance: str) -> pd.DataFrame:
-        """Return the table of several points, and write it."""
+    def notes(self, key: str) -> list[TaskNotes]:
+        return msgspec.json.decode(self._read(key).schema.metadata[_NOTES], type=list[TaskNotes])
+
+    @contextmanager
+    def table(self, keys: Iterable[str], provenance: str) -> Iterator[pd.DataFrame]:
+        """Provide the table of several points. Write it after the block, with its `attrs`."""
         table = pa.concat_tables(map(self._read, keys), promote_options="permissive")
         table = _with_count_columns(table)
-        attrs = {ATTRIBUTE: provenance}
-        if self._folder is not None:
-            content = _parquet(table.replace_schema_metadata({"PANDAS_ATTRS": json.dumps(attrs)}))
-            _replace_table(self._folder, content)
         found = _with_whole_lists(table)
-        found.attrs = attrs
-        return found
+        found.attrs = {ATTRIBUTE: provenance}
+        try:
+            yield found
+        finally:
+            if self._folder is not None:
+                _save_table(self._folder, table, dict(found.attrs))
 
     def _path(self, key: str) -> Path:
         assert self._folder is not None, "these rows are in memory"
@@ -133,10 +147,13 @@ def load_table(path: str | Path) -> pd.DataFrame:
         message = f"{where}: expected a Parquet table, such as {TABLE}"
         raise InputError(message) from None
     found = _with_whole_lists(table)
-    found.attrs = json.loads((table.schema.metadata or {}).get(b"PANDAS_ATTRS", "{}"))
+    found.attrs = json.loads((table.schema.metadata or {}).get(_ATTRS, "{}"))
     if UNOBSERVED not in found and any(map(may_stop_clients, scenarios_of(provenance_of(found)))):
         text = "an earlier version made this table, and its numbers are wrong if a client was down"
-        warnings.warn(f"{where}: {text}; run the sweep again", stacklevel=2)
+        warn(
+            Diagnostic("biased-measurement", where, f"{where}: {text}; run the sweep again"),
+            UserWarning,
+        )
     return found
 
 
@@ -154,6 +171,22 @@ def _with_whole_lists(table: Any) -> pd.DataFrame:  # noqa: ANN401 - Arrow has n
     for name in (one.name for one in table.schema if pa.types.is_list(one.type)):
         found[name] = found[name].map(lambda one: one.view(Values), na_action="ignore")
     return found
+
+
+def _save_table(folder: Path, table: Any, attrs: dict[Hashable, Any]) -> None:  # noqa: ANN401 - as above
+    """Write a table. One that differs only in its diagnostics is not worth keeping."""
+
+    def content_with(attrs: dict[Hashable, Any]) -> bytes:
+        return _parquet(table.replace_schema_metadata({_ATTRS: json.dumps(attrs)}))
+
+    old: dict[Hashable, Any] = {}
+    with suppress(InputError, ValueError), reporting(is_silent=True):
+        old = load_table(folder / TABLE).attrs
+    has_other_diagnostics = old != attrs and old.get(ATTRIBUTE) == attrs[ATTRIBUTE]
+    if has_other_diagnostics and (folder / TABLE).read_bytes() == content_with(old):
+        write_bytes(folder / TABLE, content_with(attrs))
+    else:
+        _replace_table(folder, content_with(attrs))
 
 
 def _replace_table(folder: Path, content: bytes) -> None:

@@ -199,11 +199,12 @@ def _has_passed(execution: Any, statistics: Any) -> bool:  # noqa: ANN401 - as a
 def per_test(
     make: Callable[[], State],
     on_pass: Callable[[State], object],
+    on_failure: Callable[[State], object],
     shrink: Callable[[State, FailingExample], object],
 ) -> State:
     """Return an object that all trials share in one call of a test. `on_pass` gets it after the
-    last one, if none has failed. Otherwise, `shrink` gets it with each failure, and the examples
-    that are shown share it too.
+    last one, if none has failed. Otherwise, `shrink` gets it with each failure and then
+    `on_failure` gets it, and the examples that are shown share it too.
     """
     execution = _execution() if is_in_test() else None
     if execution is None or not (execution in _STATES or is_trial()):
@@ -216,7 +217,7 @@ def per_test(
         if not isinstance(found, _EndOfTest) or found.execution is not execution:
             # One of another test is left if that test was aborted.
             previous = found.previous if isinstance(found, _EndOfTest) else found
-            collector.value = _EndOfTest(execution, on_pass, shrink, previous)
+            collector.value = _EndOfTest(execution, on_pass, on_failure, shrink, previous)
     state: State = _STATES[execution]
     return state
 
@@ -227,6 +228,7 @@ class _EndOfTest:
 
     execution: Any
     on_pass: Callable[[Any], object]
+    on_failure: Callable[[Any], object]
     shrink: Callable[[Any, FailingExample], object]
     previous: Callable[[Any], object] | None
 
@@ -241,6 +243,8 @@ class _EndOfTest:
             self.previous(statistics)
         if is_own and _has_passed(self.execution, statistics):
             self.on_pass(_STATES.pop(self.execution))
+        elif is_own:
+            self.on_failure(_STATES[self.execution])
 
 
 @contextmanager

@@ -98,7 +98,7 @@ class LiveCluster:
         checks = [violation.check for violation in self.violations]
         if checks and "agreement" not in checks and not self._is_watched:
             why = f"the violation of {checks[0]!r} stopped the cluster"
-            warn_of_cut_history(subject, why, stacklevel=3)
+            warn_of_cut_history(subject, why)
 
     @property
     def violations(self) -> tuple[Violation, ...]:

@@ -31,11 +31,16 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
     # pytest would rewrite the assertions of the plugin's whole package, which takes seconds.
     for finder in sys.meta_path:
         getattr(finder, "_must_rewrite", set()).discard("paxos_des")
-    parser.getgroup("paxos_des", "simulations of Paxos").addoption(
+    group = parser.getgroup("paxos_des", "simulations of Paxos")
+    group.addoption(
         "--paxos-failures",
         metavar="FOLDER",
         help="where failures are saved (default: in pytest's cache)",
     )
+    for name, effect in (("ignore", "silence"), ("error", "fail a test on")):
+        text = f"{effect} warnings of this kind, or `all`; may be repeated"
+        group.addoption(f"--paxos-{name}", action="append", default=[], metavar="KIND", help=text)
+    group.addoption("--paxos-strict", action="store_true", help="fail a test on serious warnings")
     # Options of version 0.1.0.
     parser.addoption("--paxos-seed", type=int, default=0, help=SUPPRESS)
     parser.addoption("--paxos-replay", action="append", help=SUPPRESS)
@@ -45,6 +50,7 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
 def pytest_configure(config: "pytest.Config") -> None:
     _CONFIGS.append(config)
     config.add_cleanup(lambda: _CONFIGS.remove(config))
+    _set_policy(config)
     if profile := config.getoption("--paxos-profile") or os.environ.get("PAXOS_DES_PROFILE"):
         compat("old_pytest").use_profile(config, profile)
     if config.getoption("--paxos-replay"):
@@ -53,6 +59,21 @@ def pytest_configure(config: "pytest.Config") -> None:
 
 def pytest_sessionstart(session: "pytest.Session") -> None:
     add_progress_line(session.config)
+
+
+def _set_policy(config: "pytest.Config") -> None:
+    ignore, error, strict = (
+        config.getoption(f"--paxos-{one}") for one in ("ignore", "error", "strict")
+    )
+    if ignore or error or strict:
+        from paxos_des.errors import InputError  # noqa: PLC0415 - see above
+        from paxos_des.support.diagnostics import SESSION_POLICIES, Policy  # noqa: PLC0415
+
+        try:
+            SESSION_POLICIES.append(Policy.of(ignore, error, strict=strict))
+        except InputError as problem:
+            raise sys.modules["pytest"].UsageError(str(problem)) from None
+        config.add_cleanup(lambda: SESSION_POLICIES.__delitem__(-1))
 
 
 def pytest_collectstart(collector: "pytest.Collector") -> None:

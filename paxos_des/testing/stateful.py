@@ -23,7 +23,8 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from paxos_des.checks.suite import CHECKS
-from paxos_des.cluster.contact import why_clients_are_missing, why_no_contact
+from paxos_des.cluster.contact import why_clients_are_missing
+from paxos_des.cluster.diagnostics import after_run
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.untested import unused_classes
 from paxos_des.errors import NotSimulatedError, ScenarioError
@@ -153,7 +154,7 @@ class ClusterMachine(RuleBasedStateMachine):
         reached = self.cluster.cluster.roster.reached
         current_tally().add(
             self.cluster.scenario, verdicts, reached, has_learned=has_learned,
-            no_contact=why_no_contact(self.cluster.cluster),
+            diagnostics=after_run(self.cluster.cluster, self.cluster._suite, has_own_nodes=False),
             reasons=self.cluster._suite.reasons(verdicts),
         )  # fmt: skip
         given = self.scenario.given_keys - {"params"}  # reads of these are not watched

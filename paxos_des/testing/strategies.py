@@ -33,6 +33,10 @@ from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.shell_commands import file_command
 from paxos_des.search.shrinking.pass_order import READABLE
 from paxos_des.sim.choices import Choice
+from paxos_des.support.diagnostics import (
+    Policy,
+    reporting,
+)
 from paxos_des.support.first_release import compat
 from paxos_des.support.garbage import few_collections
 from paxos_des.testing.assertions import (
@@ -83,6 +87,9 @@ def runs(
     scenario: Scenario | str | Path | st.SearchStrategy[Scenario | str | Path] | None = None,
     *,
     checks: Collection[str] = CHECKS,
+    ignore: Collection[str] = (),
+    error: Collection[str] = (),
+    strict: bool = False,
     **keys: object,
 ) -> st.SearchStrategy[Run]:
     """Return a Hypothesis strategy that generates simulated runs: `@given(runs(scenarios()))`.
@@ -96,21 +103,24 @@ def runs(
 
     A run continues past violations until two leaders learn different values or a node raises an
     exception. Such an exception fails the test, unless the test reads `verdict`, `violations` or
-    `first_violation`. `checks` works as in `simulate`.
+    `first_violation`. The other arguments work as in `simulate`.
     """
     checks = names_of_checks(checks)
     if (scenario is None and not keys and checks == CHECKS) or "max_interventions" in keys:
         cases: st.SearchStrategy[Any] = compat("old_strategies").drawn_cases(scenario, **keys)
         return cases
-    if scenario is None:
-        scenario = scenarios(**keys)
-    elif not isinstance(scenario, st.SearchStrategy):
-        scenario = st.just(with_keywords(scenario, keys, runs))
-    elif keys:
-        raise InputError(mismatch("runs", "a strategy alone: give keys to `scenarios`", "keys"))
+    policy = Policy.of(ignore, error, strict=strict)
+    with reporting(policy) as reporter:
+        if scenario is None:
+            scenario = scenarios(**keys)
+        elif not isinstance(scenario, st.SearchStrategy):
+            scenario = st.just(with_keywords(scenario, keys, runs))
+        elif keys:
+            raise InputError(mismatch("runs", "a strategy alone: give keys to `scenarios`", "keys"))
+    reporter.raise_errors()
     skip_own_constants()
     # In its first examples, Hypothesis draws only the first choice at random. It has no effect.
-    return _watched_run(independent(st.tuples(_SEED, scenario, _SEED)), checks)
+    return _watched_run(independent(st.tuples(_SEED, scenario, _SEED)), checks, policy)
 
 
 class _Draws(NamedTuple):
@@ -123,11 +133,15 @@ class _Draws(NamedTuple):
 
 @st.composite
 def _watched_run(
-    draw: st.DrawFn, parts: st.SearchStrategy[tuple[int, object, int]], checks: tuple[str, ...]
+    draw: st.DrawFn,
+    parts: st.SearchStrategy[tuple[int, object, int]],
+    checks: tuple[str, ...],
+    policy: Policy,
 ) -> Run:
     stop_tracing()
     show_progress()
     tally = current_tally()
+    tally.policy = policy.over(tally.policy)
     tally.shrinkers.clear()
     count_choices = choice_counter()
     choices_before, began_s = count_choices(), process_time()
@@ -173,6 +187,9 @@ def _start_budget(run: DrawnRun, error: BaseException, tally: Tally, began_s: fl
 
 def _on_failure(run: DrawnRun, draws: _Draws, tally: Tally, error: BaseException) -> None:
     """Stop the search for simpler scenarios if the shrinker of `fuzz` is likely to find one."""
+    with unwatched(run):
+        count_run(run, tally)
+    tally.idle.watches.append(run._watch)
     if isinstance(error, AttributeError) and isinstance(error.obj, Run | Stats):
         tally.is_settled = True  # a typo fails with any run
         return
@@ -299,7 +316,7 @@ def _on_pass(run: DrawnRun, tally: Tally) -> None:
     if "leader_histories" in run._used and "logs" not in run._used:
         tally.misses_logs |= bool(run._logs)
     if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked":
-        tally.has_other_results |= run.verdicts.get("something-chosen") != "unknown"
+        tally.reads_results |= run.verdicts.get("something-chosen") != "unknown"
     if run._used & _VIOLATIONS:
         return
     for violation in run._violations:

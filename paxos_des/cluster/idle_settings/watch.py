@@ -2,11 +2,10 @@
 
 An ineffective setting causes no warning if it comes from a built-in scenario, if it is a timeout or
 limit that is never reached, or if the run has an explicit schedule. Some warnings may be missing
-after a violation or in a resumed sweep. A few ineffective keys, such as `arrival_rate` without
+after a violation. A few ineffective keys, such as `arrival_rate` without
 Poisson arrivals, are rejected instead.
 """
 
-import warnings
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
@@ -16,9 +15,9 @@ from functools import partial
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
 from paxos_des.cluster.idle_settings.idle_faults import doubts_about_faults
 from paxos_des.cluster.idle_settings.idle_keys import Asked, Doubt, doubts_about_keys
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.diagnostics import Diagnostic, warn
 
 SUBJECTS_SHOWN = 4
 _TIMED = (
@@ -158,7 +157,7 @@ class IdleSettings:
         self.watches = list(watches)
         self.told: set[str] = set()
 
-    def sentences(self, *, are_runs_over: bool = True, share: float = 0) -> list[str]:
+    def diagnostics(self, *, are_runs_over: bool = True, share: float = 0) -> list[Diagnostic]:
         """Return what is new about the settings that at least a `share` of the scenarios have."""
         if not any(watch.open for watch in self.watches):  # as after most runs
             return []
@@ -184,12 +183,20 @@ class IdleSettings:
             is_idle |= subject in observed
             if (is_idle or one.is_dropped_call) and subject not in self.told:
                 self.told.add(subject)
-                alike.setdefault(Doubt("", one.why, rest=one.rest), []).append(subject)
-        return [_sentence_about(subjects, doubt) for doubt, subjects in alike.items()]
+                reason = Doubt("", one.why, rest=one.rest, is_dropped_call=one.is_dropped_call)
+                alike.setdefault(reason, []).append(subject)
+        return [
+            Diagnostic(
+                "dropped-call" if doubt.is_dropped_call else "idle-setting",
+                "; ".join(subjects),
+                _sentence_about(subjects, doubt),
+            )
+            for doubt, subjects in alike.items()
+        ]
 
     def warn(self, *, are_runs_over: bool = True) -> None:
-        for sentence in self.sentences(are_runs_over=are_runs_over):
-            warnings.warn(sentence, UntestedWarning, stacklevel=3)
+        for diagnostic in self.diagnostics(are_runs_over=are_runs_over):
+            warn(diagnostic)
 
 
 def _sentence_about(subjects: list[str], doubt: Doubt) -> str:

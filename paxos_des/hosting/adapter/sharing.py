@@ -66,7 +66,7 @@ def gap_of_sharing(
     confirmed.add(case)
     if not is_cleared:
         what = f"the nodes share and change {_listed(changed)}"
-        warn_about_input(f"{what}, which may cause the violation: {advice}")
+        warn_about_input(f"{what}, which may cause the violation: {advice}", "hidden-state")
     return None
 
 

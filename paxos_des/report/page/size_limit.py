@@ -22,5 +22,6 @@ def check_report_size(events: int, *, may_end_earlier: bool = False) -> None:
     if events > QUICK_EVENTS_MAX:
         warn_about_input(
             f"this run has {events:,} trace events, and an HTML report of more than "
-            f"{QUICK_EVENTS_MAX:,} can take minutes and gigabytes of memory ({_ADVICE})"
+            f"{QUICK_EVENTS_MAX:,} can take minutes and gigabytes of memory ({_ADVICE})",
+            "usage",
         )

@@ -1,6 +1,5 @@
 """The part of a scenario that a search covers, and the part that it does not."""
 
-import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
@@ -19,7 +18,6 @@ from paxos_des.cluster.scheduled_run import (
     without_timed_faults,
 )
 from paxos_des.cluster.search_hooks import search_hooks_of
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.cluster.workload import workload_of
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
@@ -30,6 +28,7 @@ from paxos_des.scenario.protocol.partitions import Link
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.validate import links_still_cut
 from paxos_des.support.deferred_code import signature_of
+from paxos_des.support.diagnostics import Diagnostic, warn
 
 REQUESTS_MAX, REQUESTS = 4, 2
 """A scenario with more requests than the first number gets the second."""
@@ -83,7 +82,7 @@ def warn_of_ignored_faults(scenario: Scenario) -> None:
             f"explore leaves out {ignored[0]}{more}: it has no clock, so it keeps only the cuts "
             "and the failed nodes that persist for the whole run"
         )
-        warnings.warn(message, UntestedWarning, stacklevel=3)
+        warn(Diagnostic("idle-setting", ignored[0], message))
 
 
 def warn_of_cut_start(links: set[Link]) -> None:
@@ -94,7 +93,7 @@ def warn_of_cut_start(links: set[Link]) -> None:
             f"explore drops the message that {source} sends to {target} at start-up, but run and "
             "fuzz deliver it, because there a fault at 0s begins after on_start"
         )
-        warnings.warn(message, UntestedWarning, stacklevel=4)
+        warn(Diagnostic("weak-scope", "faults", message))
 
 
 @dataclass(frozen=True)

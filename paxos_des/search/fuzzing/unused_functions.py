@@ -16,6 +16,9 @@ from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import eventually_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules
+from paxos_des.support.diagnostics import (
+    Diagnostic,
+)
 from paxos_des.support.reachable_code import ReachableCode, code_of, real_code
 from paxos_des.support.references import undecorated
 from paxos_des.support.source_finder import is_installed
@@ -99,11 +102,35 @@ class UnusedMethods(UnusedFunctions):
         return False
 
 
+class UnusedHandlers(UnusedMethods):
+    """Also the handlers of a custom protocol."""
+
+    def _watched(self, scenario: Scenario) -> Iterable[FunctionType]:
+        if not scenario.definition.kinds:
+            return super()._watched(scenario)
+        methods = _users_functions(_members(scenario), scenario, follows_names=False)
+        handlers = set(handlers_among((one.__qualname__ for one in methods), scenario))
+        return (one for one in methods if one.__qualname__ in handlers)
+
+
+def handlers_among(qualified_names: Iterable[str], scenario: Scenario) -> Iterator[str]:
+    """Leave out helpers, which a correct run need not call."""
+    definition = scenario.definition
+    entry_points = {"run"}
+    for role in () if definition.kinds else definition.classes:
+        for kind in code_of(role).classes:
+            entry_points.update(*map(vars, filter(is_of_package, kind.__mro__)))
+    for qualified_name in qualified_names:
+        name = qualified_name.rpartition(".")[2]
+        if name.lstrip("_").startswith(("on_", "handle")) or name in entry_points:
+            yield qualified_name
+
+
 def _is_used_by(check: ReachableCode, method: FunctionType) -> bool:
     return method in check.functions or check.may_use(method.__name__)
 
 
-def never_ran_sentences(watches: Iterable[tuple[str, Collection[str]]]) -> Iterator[str]:
+def never_ran(watches: Iterable[tuple[str, Collection[str]]]) -> Iterator[Diagnostic]:
     """Yield a warning for each protocol with methods that ran in none of its watches. A watch is
     given as its protocol and its `names`.
     """
@@ -111,11 +138,12 @@ def never_ran_sentences(watches: Iterable[tuple[str, Collection[str]]]) -> Itera
     for protocol, unused in watches:
         by_protocol.setdefault(protocol, set(unused)).intersection_update(unused)
     for names in filter(None, by_protocol.values()):
-        pronoun = "it" if len(names) == 1 else "them"
-        yield (
-            f"{', '.join(sorted(names))} never ran, so the result says nothing about {pronoun}: "
+        subject, pronoun = ", ".join(sorted(names)), "it" if len(names) == 1 else "them"
+        text = (
+            f"{subject} never ran, so the result says nothing about {pronoun}: "
             f"check the spelling, and that the scenario needs {pronoun}"
         )
+        yield Diagnostic("never-ran", subject, text)
 
 
 def _members(scenario: Scenario, *, skips_factories: bool = False) -> list[object]:

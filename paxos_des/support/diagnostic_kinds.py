@@ -1,0 +1,131 @@
+"""The kinds of diagnostic. Their names are public, and the manual lists this table."""
+
+from collections.abc import Mapping
+from typing import Literal, NamedTuple
+
+ANY, COMMON, NEARLY_ALL, ALL = 0.0, 0.25, 0.9, 1.0
+"""Fractions of the runs. Faults alone can make a correct process miss its messages in a few runs,
+and a random timeout is sometimes short."""
+
+
+class InputWarning(UserWarning):
+    """Says what was assumed about a file. The command line prints it as one line."""
+
+
+class UntestedWarning(InputWarning):
+    """Warns that passing runs did not exercise something they were meant to test."""
+
+
+class LostWriteWarning(UntestedWarning):
+    """Warns of an [acknowledged write that no node learns](checks.md#lost-writes)."""
+
+
+class Kind(NamedTuple):
+    """What all diagnostics with one name have in common."""
+
+    example: str
+    remedy: str
+    runs: float = ANY  # the fraction of the runs that must show it
+    strict: Literal["violated", "unknown"] | None = None  # the verdict in strict mode
+    skipped_by: Mapping[str, str] = {}  # the tools that cannot know it, each with the reason
+    category: type[Warning] = UntestedWarning
+
+
+_NO_CLOCK = {"explore": "it has no clock"}
+_NO_RESPONSES = {"explore": "it does not check responses"}
+_NO_COVERAGE = {"run": "one run proves little", "explore": "it lists these under `not covered`"}
+
+KINDS: Mapping[str, Kind] = {
+    "lost-write": Kind(
+        "A node acknowledges a `put` that [never reaches the log](checks.md#lost-writes).",
+        "Reply only after the request is learned.",
+        strict="violated", skipped_by=_NO_RESPONSES, category=LostWriteWarning,
+    ),
+    "unchecked-write": Kind(
+        "An acknowledged `deposit`, which may be a write, never reaches the log.",
+        "Declare a `model`.", skipped_by=_NO_RESPONSES,
+    ),
+    "ignored-attribute": Kind(
+        "Learned dataclasses differ only in an attribute that is not a field.",
+        "Declare the field.", strict="unknown",
+    ),
+    "foreign-code": Kind(
+        "`import messages` gets another project's `messages.py`.",
+        "Test each project separately, or make each a package.", strict="unknown",
+    ),
+    "stale-code": Kind(
+        "You edit a helper module after importing it.",
+        "Reload it, or restart Python.", category=InputWarning,
+    ),
+    "never-ran": Kind(
+        "A check or handler (`run`, `on_*`, `handle*` or an overridden Paxos method) never runs.",
+        "Correct its name, or enable the faults that it needs.", ALL, "unknown",
+        _NO_COVERAGE | {"sweep": "few faults occur, so it watches only Paxos variants"},
+    ),
+    "unused-member": Kind("A class declares `invariant`, not `invariants`.", "Rename it."),
+    "unreached-mark": Kind(
+        "No run reaches a mark in `must_reach`.",
+        "Try more seeds or other faults.", ALL, skipped_by=_NO_COVERAGE,
+    ),
+    "dropped-call": Kind(
+        "`self.sleep(5)` lacks `yield`, or a generator is never started.",
+        "Yield it, or start it as a process.",
+    ),
+    "unrun-environment": Kind(
+        "A node creates its own `simpy.Environment`.", "Use `self.env`.", COMMON,
+    ),
+    "starved-process": Kind(
+        "`on_message` takes the messages that a process waits for.",
+        "Use one or the other.", COMMON,
+    ),
+    "long-timer": Kind(
+        "`sleep(150)` outlasts the horizon.", "Give times in seconds.", COMMON,
+        skipped_by=_NO_CLOCK,
+    ),
+    "slow-start": Kind(
+        "The protocol is idle until the faults have ended.",
+        "Set `time_unit`, or make the faults last longer.", NEARLY_ALL, skipped_by=_NO_CLOCK,
+    ),
+    "no-contact": Kind("No node reaches another.", "Check that nodes send, and to whom.", ALL),
+    "nothing-learned": Kind(
+        "Nodes vote, or nothing else is checked, but `agreement` has no values to compare.",
+        "Call `self.learned`.", ALL,
+    ),
+    "idle-setting": Kind(
+        "A key or fault affects no run, such as a crash after the horizon.",
+        "Correct or remove it.", ALL,
+    ),
+    "stalling-setting": Kind(
+        "The built-in Paxos has a lease too short to serve reads.", "Set the key that it names.",
+        skipped_by=dict.fromkeys(("fuzz", "hypothesis", "explore"), "searches cause stalls"),
+    ),
+    "weak-scope": Kind(
+        "No two values compete for a slot, or a combination of keys is impossible.",
+        "Widen the scope, as it advises.",
+        skipped_by={"run": "it has no scope", "fuzz": "it lists these under `not tried`"},
+    ),
+    "ignored-result": Kind(
+        "A test passes although a check is violated, or reads an incomplete history.",
+        "Assert on `run.verdict`.",
+        skipped_by=dict.fromkeys(("run", "fuzz", "sweep", "explore"), "it concerns only tests"),
+    ),
+    "hidden-state": Kind(
+        "A module-level counter makes a sweep's runs irreproducible, or hosted nodes share state.",
+        "Keep state in the node.",
+        skipped_by=dict.fromkeys(
+            ("run", "fuzz", "hypothesis", "explore"), "irreproducibility is part of their result"
+        ),
+    ),
+    "biased-measurement": Kind(
+        "A sweep's throughput includes the start-up.", "Set the key that it names.",
+        skipped_by=dict.fromkeys(("run", "fuzz", "hypothesis", "explore"), "they measure nothing"),
+    ),
+    "input-assumption": Kind(
+        "A delay file has no unit, or a built-in scenario is adjusted to fit your keys.",
+        "Say what you mean explicitly.", category=InputWarning,
+    ),
+    "usage": Kind(
+        "A name is deprecated, or an HTML report is very large.", "Follow its advice.",
+        category=InputWarning,
+    ),
+}  # fmt: skip

@@ -1,0 +1,215 @@
+"""Warnings about a user's protocol, scenario or measurement, from their detector to the user.
+
+A detector returns `Diagnostic` records, a `Collector` keeps those that enough runs show, and `warn`
+reports one. Each tool works inside `reporting`, which applies `ignore`, `error` and `strict`.
+"""
+
+import sys
+import warnings
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from operator import attrgetter
+from traceback import walk_stack
+from typing import Any, Literal, NamedTuple
+
+from paxos_des.errors import InputError, describe_input, mismatch
+from paxos_des.names import did_you_mean, is_of_package
+from paxos_des.support.diagnostic_kinds import ANY, KINDS, UntestedWarning
+
+_Verdict = Literal["ok", "violated", "unknown", "not checked"]
+_WRAPPERS = ("contextlib", "hypothesis")
+"""They call our functions for the user, so a warning should not point at them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnostic:
+    """A [warning](diagnostics.md) about your protocol, scenario or measurement."""
+
+    kind: str  # a name such as "dropped-call"
+    subject: str  # what it is about, such as a line, a class or a key; it may be empty
+    text: str  # the message
+
+    def __str__(self) -> str:
+        return f"{self.text} [{self.kind}]"
+
+
+class Collector:
+    """Counts the runs of one tool that show each diagnostic. A diagnostic without a text stands for
+    a run that neither shows nor refutes it, as a single node cannot contact another.
+    """
+
+    def __init__(self, tool: str) -> None:
+        self.runs, self._tool = 0, tool
+        self._texts: dict[tuple[str, str], Counter[str]] = defaultdict(Counter)
+
+    def add(self, diagnostic: Diagnostic, runs: int = 1) -> None:
+        if runs and self._tool not in KINDS[diagnostic.kind].skipped_by:
+            self._texts[diagnostic.kind, diagnostic.subject][diagnostic.text] += runs
+
+    def add_run(self, diagnostics: Iterable[Diagnostic]) -> None:
+        self.runs += 1
+        for diagnostic in diagnostics:
+            self.add(diagnostic)
+
+    def holding(self) -> Iterator[Diagnostic]:
+        """Yield what enough runs show, with the first text if one run is enough, and else with the
+        most frequent text.
+        """
+        for (kind, subject), counts in sorted(self._texts.items()):
+            texts, needed = list(filter(None, counts)), KINDS[kind].runs
+            if texts and counts.total() >= needed * self.runs:
+                text = texts[0] if needed == ANY else max(sorted(texts), key=counts.__getitem__)
+                yield Diagnostic(kind, subject, text)
+
+
+class StrictResult(NamedTuple):
+    """The verdict if some findings are errors, and the findings that caused it."""
+
+    verdict: _Verdict
+    reasons: list[str]  # empty if they add nothing to the tool's own verdict
+
+
+class Policy(NamedTuple):
+    """The kinds that a user silences, and those that are errors."""
+
+    ignored: frozenset[str] = frozenset()
+    fatal: frozenset[str] = frozenset()
+    is_strict: bool = False
+
+    @classmethod
+    def of(cls, ignore: Collection[str], error: Collection[str], *, strict: bool) -> "Policy":
+        """Read a tool's arguments. A named kind wins over `all`, and `ignore` over `strict`."""
+        ignored, fatal = _kinds_in("ignore", ignore), _kinds_in("error", error)
+        for name in sorted(ignored & fatal):
+            raise InputError(mismatch(name, "it in either ignore or error", "both"))
+        if "all" in ignored:
+            ignored = KINDS.keys() - fatal
+        fatal |= {name for name in KINDS if "all" in fatal or (strict and KINDS[name].strict)}
+        return cls(frozenset(ignored), frozenset(fatal - ignored - {"all"}), strict)
+
+    def judge(
+        self,
+        verdict: _Verdict,
+        diagnostics: Iterable[Diagnostic],
+        reason_for: Callable[[Diagnostic], str] = attrgetter("kind"),
+    ) -> StrictResult:
+        errors = [one for one in diagnostics if one.kind in self.fatal]
+        if verdict == "violated" or not errors:
+            return StrictResult(verdict, [])
+        worst = [one for one in errors if KINDS[one.kind].strict == "violated"]
+        reasons = list(dict.fromkeys(map(reason_for, worst or errors)))
+        return StrictResult("violated" if worst else "unknown", reasons)
+
+    def over(self, base: "Policy") -> "Policy":
+        ignored, fatal = (base.ignored - self.fatal), (base.fatal - self.ignored)
+        return Policy(ignored | self.ignored, fatal | self.fatal, self.is_strict or base.is_strict)
+
+
+def _kinds_in(argument: str, given: object) -> set[str]:
+    names = [given] if isinstance(given, str) or not isinstance(given, Iterable) else list(given)
+    for name in names:
+        if name not in (*KINDS, "all"):
+            hint = did_you_mean(str(name), KINDS) or f"; the kinds are {', '.join(KINDS)}"
+            raise InputError(mismatch(argument, "a kind of warning", describe_input(name), hint))
+    return set(map(str, names))
+
+
+SESSION_POLICIES = [Policy()]
+"""The pytest plugin adds the policy of its options."""
+NO_POLICY = Policy()
+
+
+@dataclass
+class Reporter:
+    """The diagnostics of one command or call."""
+
+    policy: Policy
+    outer: "Reporter | None"
+    is_silent: bool
+    diagnostics: list[Diagnostic] = field(default_factory=list)
+    unshown: list[Diagnostic] = field(default_factory=list)  # those that gave no Python warning
+    quiet_kinds: set[str] = field(default_factory=set)  # which give none
+
+    def judge(self, verdict: _Verdict) -> StrictResult:
+        return self.policy.judge(verdict, self.diagnostics)
+
+    def raise_errors(
+        self, result: object = None, verdict: _Verdict = "ok", reasons: Iterable[str] = ()
+    ) -> None:
+        """Raise the fatal diagnostics and any further `reasons` as one warning. A result with a
+        violation matters more, so its caller gets it instead.
+        """
+        errors = [one for one in self.diagnostics if one.kind in self.policy.fatal]
+        if (texts := [*map(str, errors), *reasons]) and verdict != "violated":
+            warning = _warning("; ".join(texts), errors[0] if errors else None)
+            warning.result = result
+            raise warning
+
+
+_REPORTER: ContextVar[Reporter | None] = ContextVar("reporter", default=None)
+
+
+@contextmanager
+def reporting(policy: Policy = NO_POLICY, *, is_silent: bool = False) -> Iterator[Reporter]:
+    """Collect a block's diagnostics. Unless it `is_silent`, they also reach the user."""
+    outer = _REPORTER.get()
+    if outer is None and not is_silent:
+        policy = policy.over(SESSION_POLICIES[-1])
+    token = _REPORTER.set(reporter := Reporter(policy, outer, is_silent))
+    try:
+        yield reporter
+    finally:
+        _REPORTER.reset(token)
+
+
+def current_reporter() -> Reporter:
+    return _REPORTER.get() or Reporter(NO_POLICY, None, is_silent=True)
+
+
+def warn(
+    diagnostic: Diagnostic, category: type[Warning] | None = None, *, is_quiet: bool = False
+) -> None:
+    """Report a diagnostic, once per command or call. If it `is_quiet`, the tool's result already
+    shows it, so it gives no Python warning. `category` keeps the class that a release has used.
+    """
+    if (reporter := _REPORTER.get()) is None:
+        with reporting() as reporter:
+            warn(diagnostic, category, is_quiet=is_quiet)
+        reporter.raise_errors()
+        return
+    while True:
+        is_known = any(one.text == diagnostic.text for one in reporter.diagnostics)
+        if is_known or diagnostic.kind in reporter.policy.ignored:
+            return
+        reporter.diagnostics.append(diagnostic)
+        if reporter.is_silent:
+            return
+        if reporter.outer is None:
+            break
+        reporter = reporter.outer
+    if is_quiet or diagnostic.kind in reporter.quiet_kinds:
+        reporter.unshown.append(diagnostic)
+    else:
+        warnings.warn(_warning(diagnostic.text, diagnostic, category), stacklevel=_level_of_user())
+
+
+def _warning(text: str, of: Diagnostic | None, category: type[Warning] | None = None) -> Any:  # noqa: ANN401 - it gets attributes
+    warning: Any = (category or (KINDS[of.kind].category if of else UntestedWarning))(text)
+    warning.diagnostic = of
+    return warning
+
+
+def _level_of_user() -> int:
+    """Return the `stacklevel` with which the caller's warning points at the user's line."""
+    level = 1
+    for frame, _ in walk_stack(sys._getframe(1)):
+        if "importlib._bootstrap" in frame.f_code.co_filename:  # `warn` skips these frames
+            continue
+        module = str(frame.f_globals.get("__name__"))
+        if not is_of_package(module) and module.partition(".")[0] not in _WRAPPERS:
+            break
+        level += 1
+    return level

@@ -1,0 +1,78 @@
+"""Collects the diagnostics of a sweep's runs, including those of points that it has resumed."""
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+import pandas as pd
+
+from paxos_des.cluster.idle_settings.watch import IdleSettings
+from paxos_des.search.fuzzing.unused_functions import never_ran
+from paxos_des.support.diagnostic_kinds import KINDS, NEARLY_ALL
+from paxos_des.support.diagnostics import Collector, Diagnostic
+from paxos_des.sweep import cautions
+from paxos_des.sweep.advice import likewise, where
+from paxos_des.sweep.plan import Point
+from paxos_des.sweep.provenance import protocol_names
+
+
+class TaskNotes(msgspec.Struct):
+    """What the runs of a task have shown besides their rows. It is stored with the rows."""
+
+    is_first: bool  # see `Task`
+    runs: dict[int, list[Diagnostic]]  # by seed, for the runs without a violation
+    doubts: list[str]  # see `SettingsWatch`
+    never_ran: list[str]
+    others: list[Diagnostic] = []
+
+
+def diagnostics_of(
+    points: Sequence[Point],
+    notes: Sequence[list[TaskNotes]],
+    table: pd.DataFrame,
+    idle: IdleSettings,
+) -> Iterator[Diagnostic]:
+    """Yield all that needs no further run. `notes` and the watches are in the order of `points`."""
+    unused = []
+    for point, watch, tasks in zip(points, idle.watches, notes, strict=True):
+        for task in tasks:
+            watch.keep(task.doubts)
+            unused.append((point.scenario.protocol, task.never_ran))
+            yield from task.others
+    yield from idle.diagnostics()
+    yield from _of_runs(points, notes)
+    yield from never_ran(unused)
+    yield from cautions.unreached_marks(points, table)
+    for text in cautions.missed_primaries(points, idle.watches, idle.told):
+        yield Diagnostic("idle-setting", "faults", text)
+    for subject, texts in (
+        ("failed nodes", cautions.revived_nodes(points, table, idle.told)),
+        ("client_routing", cautions.round_robin_clients(points, table)),
+        ("cluster size", cautions.unequal_clusters(points)),
+        ("replies", cautions.replies_without_quorum(points, table)),
+    ):
+        yield from (Diagnostic("biased-measurement", subject, text) for text in texts)
+
+
+def _of_runs(points: Sequence[Point], notes: Sequence[list[TaskNotes]]) -> Iterator[Diagnostic]:
+    """Judge each point by itself, but a whole protocol if nearly all runs must show something."""
+    names = protocol_names(point.scenario.protocol for point in points)
+    by_protocol = {protocol: Collector("sweep") for protocol in names}
+    by_subject: dict[tuple[str, str], list[str]] = {}
+    for point, tasks in zip(points, notes, strict=True):
+        runs = {seed: found for task in tasks for seed, found in task.runs.items()}
+        collector = Collector("sweep")
+        for found in runs.values():
+            collector.add_run(found)
+            by_protocol[point.scenario.protocol].add_run(found)
+        for one in collector.holding():
+            if KINDS[one.kind].runs < NEARLY_ALL:
+                seed = next(seed for seed, found in runs.items() if one in found)
+                text = f"{where(point)}in seed {seed} for example, {one.text}"
+                by_subject.setdefault((one.kind, one.subject), []).append(text)
+    for (kind, subject), (first, *others) in by_subject.items():
+        yield Diagnostic(kind, subject, first + likewise(len(others)))
+    for protocol, collector in by_protocol.items():
+        place = f"with protocol={names[protocol]}, " if len(names) > 1 else ""
+        for one in collector.holding():
+            if KINDS[one.kind].runs >= NEARLY_ALL:
+                yield Diagnostic(one.kind, one.subject, place + one.text)

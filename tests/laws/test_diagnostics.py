@@ -1,0 +1,286 @@
+"""Every tool gives the same warnings, and lets the user silence them or fail on them."""
+
+import json
+import sys
+import warnings
+from pathlib import Path
+
+import pytest
+from hypothesis import Phase, given, settings
+from hypothesis import strategies as st
+from planted_mistakes import MISTAKES, Mistake
+from projects import project, write  # noqa: F401 - a fixture
+from shell import assert_refuses, in_process
+
+from paxos_des import Diagnostic, InputError, LostWriteWarning, Scenario, simulate
+from paxos_des.search import explore, fuzz
+from paxos_des.support.diagnostic_kinds import KINDS
+from paxos_des.support.diagnostics import Collector, Policy
+from paxos_des.sweep import load_table, sweep
+from paxos_des.testing import UntestedWarning, assert_safe, runs
+
+pytest_plugins = ["pytester"]
+pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
+FEW = settings(max_examples=2, derandomize=True, database=None, phases=[Phase.generate])
+
+
+def by_hypothesis(keys):
+    with warnings.catch_warnings(record=True, action="always") as said:
+        FEW(given(runs("own", **keys))(lambda run: None))()  # noqa: ARG005 - it needs that name
+    return [one.message.diagnostic for one in said if hasattr(one.message, "diagnostic")]
+
+
+def by_sweep(keys, vary=None):
+    table = sweep(vary or {"retry_jitter": [0.5]}, "own", replications=2, warm_up="0s", **keys)
+    return [Diagnostic(**one) for one in table.attrs["diagnostics"]]
+
+
+TOOLS = {
+    "run": lambda keys: simulate("own", **keys).diagnostics,
+    "fuzz": lambda keys: fuzz("own", 4, **keys).diagnostics,
+    "hypothesis": by_hypothesis,
+    "sweep": by_sweep,
+    "explore": lambda keys: explore("own", **keys).diagnostics,
+}
+
+
+def planted(kind):
+    write("delays.csv", "ping_ms\n1\n2\n")
+    write("helper.py", "SIZE = 1")
+    keys = MISTAKES[kind].write()
+    if kind == "foreign-code":
+        write("other/helper.py", "SIZE = 22")
+        write("other/pyproject.toml")
+        write("mine/pyproject.toml")
+        write("mine/helper.py", "SIZE = 1")
+        sys.path.insert(0, str(Path("other").resolve()))
+        keys = MISTAKES[kind].write("mine/member.py")
+    elif kind == "stale-code":
+        Scenario(protocol="member.py")
+        write("helper.py", "SIZE = 333")
+    return keys
+
+
+def kinds_of(diagnostics):
+    return {one.kind for one in diagnostics}
+
+
+def test_each_kind_has_an_example():
+    assert MISTAKES.keys() == KINDS.keys()
+
+
+@pytest.mark.parametrize("tool", TOOLS)
+def test_a_correct_protocol_gets_no_warning(tool):
+    assert TOOLS[tool](Mistake().write() | {"error": "all"}) == []
+
+
+@pytest.mark.unbudgeted("main use")
+@pytest.mark.parametrize(
+    ("kind", "tool"),
+    [(kind, tool) for kind in KINDS for tool in TOOLS if tool not in KINDS[kind].skipped_by],
+)
+def test_each_tool_reports_each_kind_unless_the_table_says_why_not(kind, tool):
+    keys = planted(kind)
+    if (kind, tool) == ("weak-scope", "sweep"):
+        found = by_sweep(keys, {"failed_nodes": [0, 3]})
+    elif (kind, tool) == ("weak-scope", "hypothesis"):
+        found = by_hypothesis(keys | {"checks": ["linearizability"]})
+    else:
+        found = TOOLS[tool](keys)
+    assert kind in kinds_of(found)
+
+
+@pytest.mark.parametrize("tool", TOOLS)
+def test_a_function_silences_a_kind_or_raises_it(tool):
+    keys = planted("dropped-call")
+    with warnings.catch_warnings(action="error"):
+        assert TOOLS[tool](keys | {"ignore": ["dropped-call"]}) == []
+    assert kinds_of(TOOLS[tool](keys | {"strict": True})) == {"dropped-call"}
+    with pytest.raises(UntestedWarning, match=r"member.py, line \d+.* \[dropped-call\]") as raised:
+        TOOLS[tool](keys | {"error": ["dropped-call"]})
+    assert raised.value.diagnostic.kind == "dropped-call"
+    with pytest.raises(InputError, match="did you mean 'dropped-call'"):
+        TOOLS[tool](keys | {"error": ["droped-call"]})
+
+
+def test_a_raised_warning_keeps_the_result_and_hides_no_violation():
+    with pytest.raises(LostWriteWarning) as raised:
+        simulate("own", strict=True, **planted("lost-write"))
+    assert raised.value.result.verdict == "ok"
+    keys = Mistake(MISTAKES["ignored-result"].body + "invariant = (bool,)").write("both.py")
+    run = simulate("own", error="all", **keys)
+    assert (run.verdict, kinds_of(run.diagnostics)) == ("violated", {"unused-member"})
+
+
+COMMANDS = {
+    "run": [],
+    "fuzz": ["--seeds", "4", "--jobs", "1"],
+    "sweep": ["--vary", "retry_jitter=0.5", "--quick", "--warm-up", "0s", "--jobs", "1"],
+    "explore": [],
+}
+
+
+def command(name, keys, *options):
+    settings = [f"--set={key}={value}" for key, value in keys.items() if key != "protocol"]
+    return in_process(
+        name, "own", "--protocol", keys["protocol"], *settings, *COMMANDS[name], *options
+    )
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_a_command_names_the_kind_and_acts_on_it(name):
+    keys = planted("dropped-call")
+    code, printed, said = command(name, keys, "--strict")
+    assert (
+        code,
+        (printed + said).count("(a process has to yield or await it) [dropped-call]"),
+    ) == (0, 1)
+
+    code, printed, _ = command(name, keys, "--error", "all", "--json")
+    document = json.loads(printed)
+    assert (code, document["strict"]) == (3, {"verdict": "unknown", "reasons": ["dropped-call"]})
+    assert [list(one) for one in document["diagnostics"]] == [["kind", "subject", "text"]]
+
+    code, printed, said = command(name, keys, "--error", "all", "--ignore", "dropped-call")
+    assert (code, "yield" in printed + said) == (0, False)
+    assert_refuses("did you mean 'dropped-call'", command(name, keys, "--ignore", "droped-call"))
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.parametrize(("kind", "code"), [("lost-write", 1), ("ignored-attribute", 3)])
+def test_strict_mode_is_the_same_in_every_command(name, kind, code):
+    keys, expected = planted(kind), 0 if name in KINDS[kind].skipped_by else code
+    assert command(name, keys, "--strict")[0] == expected
+    assert command(name, keys, "--strict", "--ignore", kind)[0] == 0
+
+
+@pytest.mark.parametrize("kind", ["never-ran", "unreached-mark", "no-contact", "nothing-learned"])
+def test_fuzz_names_a_kind_once_even_if_its_report_shows_it(kind):
+    _, printed, said = command("fuzz", planted(kind))
+    assert (printed + said).count(f"[{kind}]") == 1
+
+
+def test_explore_lists_a_handler_that_never_ran():
+    found = explore("own", **planted("never-ran"))
+    assert [one for one in found.scope.not_covered if "never ran" in one] == [
+        "Member.on_heartbeat, which never ran"
+    ]
+
+
+def test_several_scenarios_count_with_their_strict_verdicts():
+    keys = planted("dropped-call")
+    options = "--protocol", keys["protocol"], "--set", "nemesis=none", "--error", "dropped-call"
+    code, printed, _ = in_process("run", "own", "lasting", *options, "--json")
+    document = json.loads(printed)
+    assert (code, document["unknown"]) == (3, 2)
+    assert "dropped-call" in [one["kind"] for one in document["diagnostics"]]
+
+
+def many_mistakes():
+    kinds = "lost-write", "dropped-call", "idle-setting", "never-ran"
+    body = "".join(MISTAKES[kind].body for kind in kinds)
+    top, keys = MISTAKES["unrun-environment"].top, MISTAKES["idle-setting"].keys
+    return Mistake(body, top, keys).write()
+
+
+MANY = {"lost-write", "dropped-call", "unrun-environment", "idle-setting"}
+
+
+def test_the_diagnostics_of_fuzz_do_not_depend_on_workers_or_resuming():
+    keys = many_mistakes()
+    alone = fuzz("own", 40, **keys).diagnostics
+    assert kinds_of(alone) == MANY | {"never-ran"}
+    assert fuzz("own", 40, jobs=2, **keys).diagnostics == alone
+    for seeds in (7, 40):
+        resumed = fuzz("own", seeds, folder="found", **keys)
+    assert (resumed.before, resumed.diagnostics) == (7, alone)
+    assert fuzz("own", 40, folder="found", **keys).diagnostics == alone
+
+
+def test_the_diagnostics_of_a_sweep_do_not_depend_on_workers_or_resuming():
+    keys, vary = many_mistakes(), {"retry_jitter": [0.1, 0.5]}
+    alone = by_sweep(keys, vary)
+    assert kinds_of(alone) == MANY
+    assert by_sweep(keys | {"jobs": 2}, vary) == alone
+    by_sweep(keys | {"out": "out"}, {"retry_jitter": [0.1]})
+    assert by_sweep(keys | {"out": "out"}, vary) == by_sweep(keys | {"out": "out"}, vary) == alone
+
+    earlier = sorted(Path("out/earlier").iterdir())
+    rest = by_sweep(keys | {"out": "out", "ignore": "lost-write"}, vary)
+    assert [
+        Diagnostic(**one) for one in load_table("out/table.parquet").attrs["diagnostics"]
+    ] == rest
+    assert (kinds_of(rest), sorted(Path("out/earlier").iterdir())) == (
+        MANY - {"lost-write"},
+        earlier,
+    )
+
+
+@pytest.mark.parametrize("action", ["always", "error"])
+def test_a_failing_hypothesis_test_keeps_its_warnings_and_its_own_error(action):
+    body = MISTAKES["dropped-call"].body + "invariant = (bool,)"
+    strategy = runs("own", **Mistake(body).write())
+
+    @FEW
+    @given(strategy)
+    def test(run):
+        assert_safe(run)
+        raise KeyError
+
+    with warnings.catch_warnings(record=True, action=action) as said, pytest.raises(KeyError):
+        test()
+    assert {one.message.diagnostic.kind for one in said} == {"dropped-call", "unused-member"}
+
+
+def test_pytest_silences_a_kind_or_fails_on_it(pytester):
+    tests = ["from paxos_des import simulate"]
+    for name, kind in {"advice": "dropped-call", "serious": "ignored-attribute"}.items():
+        keys = MISTAKES[kind].write(f"{name}.py")
+        tests.append(f"def test_{name}(): simulate('own', **{keys!r})")
+    pytester.makepyfile("\n".join(tests))
+
+    def outcomes(*options):
+        return pytester.runpytest(
+            "-p", "no:cacheprovider", "-W", "always", *options
+        ).parseoutcomes()
+
+    assert outcomes("--paxos-strict") == {"passed": 1, "failed": 1, "warnings": 2}
+    assert outcomes("--paxos-error", "all", "--paxos-ignore", "ignored-attribute")["passed"] == 1
+    assert outcomes("--paxos-ignore", "all") == {"passed": 2}
+    assert pytester.runpytest("--paxos-error", "typo").ret == pytest.ExitCode.USAGE_ERROR
+
+
+def test_another_projects_code_is_one_untested_warning():
+    with pytest.warns(UntestedWarning, match="import helper gets") as said:
+        simulate("own", **planted("foreign-code"))
+    assert len(said) == 1
+
+
+NAMES = st.sets(st.sampled_from(["all", "lost-write", "usage"]))
+
+
+@settings(max_examples=50, derandomize=True, database=None)
+@given(NAMES, NAMES, st.booleans())
+def test_a_named_kind_wins_over_all_and_nothing_is_both_ignored_and_fatal(ignore, error, strict):
+    if ignore & error:
+        with pytest.raises(InputError, match="got both"):
+            Policy.of(ignore, error, strict=strict)
+        return
+    policy = Policy.of(ignore, error, strict=strict)
+    assert policy.ignored >= ignore - {"all"}
+    assert policy.fatal >= error - {"all"}
+    assert not policy.ignored & policy.fatal
+    assert ("stale-code" in policy.ignored) == ("all" in ignore)
+    assert ("never-ran" in policy.fatal) == ("all" in error or (strict and "all" not in ignore))
+
+
+@pytest.mark.parametrize(
+    ("kind", "least"),
+    [("lost-write", 1), ("long-timer", 5), ("slow-start", 18), ("no-contact", 20)],
+)
+def test_a_kind_holds_from_its_share_of_the_runs_on(kind, least):
+    for count in (least - 1, least):
+        collector, diagnostic = Collector("fuzz"), Diagnostic(kind, "", "text")
+        for number in range(20):
+            collector.add_run([diagnostic] * (number < count))
+        assert list(collector.holding()) == [diagnostic] * (count == least)
