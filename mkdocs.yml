@@ -57,6 +57,7 @@ nav:
       - Python API: reference/python.md
       - Node API: reference/nodes.md
       - Checks: reference/checks.md
+      - Warnings: reference/diagnostics.md
       - Scenarios: reference/scenarios.md
       - Scenario keys: reference/scenario-keys.md
       - Faults: reference/faults.md

@@ -1,5 +1,6 @@
 """The detectors that all tools share: before the runs, after each run, and after all of them."""
 
+import sys
 from collections.abc import Collection, Iterator
 
 from paxos_des.checks.suite import CHECKS, Suite
@@ -7,7 +8,7 @@ from paxos_des.cluster.check_selection import checks_of
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.contact import why_no_contact
 from paxos_des.cluster.instance_checks import hidden_checks
-from paxos_des.cluster.node_warnings import node_warnings
+from paxos_des.cluster.node_warnings import node_warnings, unrun_global
 from paxos_des.cluster.slow_start import Start, why_idle
 from paxos_des.cluster.untested import mark_hint, unused_code, unused_sizes
 from paxos_des.node.runtime.roster import ENDS_RECOVERY, never_recovers
@@ -27,6 +28,8 @@ def before_runs(scenario: Scenario, checks: Collection[str] = CHECKS) -> Iterato
     yield from unused_sizes(scenario)
     if not scenario.has_user_code:
         return
+    modules = (sys.modules.get(kind.__module__) for kind in scenario.definition.classes)
+    yield from unrun_global(map(vars, filter(None, modules)))
     for hidden in hidden_checks(scenario):
         if hidden.may_be_intended:
             # If the user selects checks, strict mode does not insist on the others.

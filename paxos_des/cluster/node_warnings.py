@@ -1,7 +1,7 @@
 """Warnings about the nodes of a finished run, such as what they were left waiting for."""
 
-import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from types import FunctionType
 
 import simpy
 
@@ -12,9 +12,11 @@ from paxos_des.node.runtime.inbox import Inbox
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.sim.describe import format_duration
+from paxos_des.support.code_caches import code_cache
 from paxos_des.support.diagnostics import (
     Diagnostic,
 )
+from paxos_des.support.reachable_code import code_of
 
 
 def node_warnings(cluster: Cluster) -> list[Diagnostic]:
@@ -47,11 +49,23 @@ def node_warnings(cluster: Cluster) -> list[Diagnostic]:
             )
             found.append(Diagnostic("unrun-environment", owner, text))
     for kind in cluster.protocol.classes:
-        module = sys.modules.get(kind.__module__)
-        if module is not None and _is_unrun(vars(module).get("env")):
-            text = "nothing runs the module-level `env`: use self.env"
-            found.append(Diagnostic("unrun-environment", "env", text))
+        # A worker process has only the globals that the code names.
+        found += unrun_global(one.__globals__ for one in _functions_naming_env(kind))
     return list(dict.fromkeys(found))
+
+
+def unrun_global(namespaces: Iterable[Mapping[str, object]]) -> list[Diagnostic]:
+    if any(_is_unrun(namespace.get("env")) for namespace in namespaces):
+        text = "nothing runs the module-level `env`: use self.env"
+        return [Diagnostic("unrun-environment", "env", text)]
+    return []
+
+
+@code_cache(maxsize=256)
+def _functions_naming_env(kind: type) -> tuple[FunctionType, ...]:
+    code = code_of(kind)
+    with_env = (one for one in code.functions if "env" in one.__globals__)
+    return tuple(one for one in with_env if id(one.__globals__["env"]) in code.objects)
 
 
 def ignored_attributes(roster: Roster) -> Iterator[Diagnostic]:

@@ -42,7 +42,7 @@ KINDS: Mapping[str, Kind] = {
         strict="violated", skipped_by=_NO_RESPONSES, category=LostWriteWarning,
     ),
     "unchecked-write": Kind(
-        "An acknowledged `deposit`, which may be a write, never reaches the log.",
+        "An acknowledged `transfer`, which may be a write, never reaches the log.",
         "Declare a `model`.", skipped_by=_NO_RESPONSES,
     ),
     "ignored-attribute": Kind(

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from hypothesis import Phase, given, settings
 from hypothesis import strategies as st
-from planted_mistakes import MISTAKES, Mistake
+from planted_mistakes import MISTAKES, Mistake, on_start
 from projects import project, write  # noqa: F401 - a fixture
 from shell import assert_refuses, in_process
 
@@ -45,7 +45,7 @@ TOOLS = {
 
 
 def planted(kind):
-    write("delays.csv", "ping_ms\n1\n2\n")
+    write("delays.csv", "latency_ms\n1\n2\n")
     write("helper.py", "SIZE = 1")
     keys = MISTAKES[kind].write()
     if kind == "foreign-code":
@@ -179,11 +179,10 @@ def test_several_scenarios_count_with_their_strict_verdicts():
 def many_mistakes():
     kinds = "lost-write", "dropped-call", "idle-setting", "never-ran"
     body = "".join(MISTAKES[kind].body for kind in kinds)
-    top, keys = MISTAKES["unrun-environment"].top, MISTAKES["idle-setting"].keys
-    return Mistake(body, top, keys).write()
+    return Mistake(body, keys=MISTAKES["idle-setting"].keys).write()
 
 
-MANY = {"lost-write", "dropped-call", "unrun-environment", "idle-setting"}
+MANY = {"lost-write", "dropped-call", "idle-setting"}
 
 
 def test_the_diagnostics_of_fuzz_do_not_depend_on_workers_or_resuming():
@@ -214,6 +213,15 @@ def test_the_diagnostics_of_a_sweep_do_not_depend_on_workers_or_resuming():
         MANY - {"lost-write"},
         earlier,
     )
+
+
+@pytest.mark.parametrize("is_named", [False, True])
+def test_workers_do_not_hide_a_global_environment(is_named):
+    mistake = MISTAKES["unrun-environment"]
+    if is_named:
+        mistake = Mistake(on_start("env.timeout(0)"), top="env = simpy.Environment()")
+    found = by_sweep(mistake.write() | {"jobs": 2}, {"retry_jitter": [0.1, 0.5]})
+    assert kinds_of(found) == {"unrun-environment"}
 
 
 @pytest.mark.parametrize("action", ["always", "error"])

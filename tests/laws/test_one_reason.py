@@ -120,7 +120,9 @@ def test_the_warning_about_eventually_has_the_reason_of_the_check(number):
     parent.keep(worker.sentences)
 
     for watch, reason in product((worker, parent), own_reasons(run).values()):
-        assert f"eventually has no effect: {reason}" in IdleSettings([watch]).sentences()
+        assert f"eventually has no effect: {reason}" in [
+            one.text for one in IdleSettings([watch]).diagnostics()
+        ]
 
 
 def test_a_scheduler_gives_the_reasons_of_a_timed_run():

@@ -323,7 +323,7 @@ def test_other_points_of_a_sweep_do_not_change_the_warning_about_the_primary(key
         with watch.watching():
             simulate(one)
 
-    (sentence,) = IdleSettings(points.values()).sentences()
+    (sentence,) = (one.text for one in IdleSettings(points.values()).diagnostics())
 
     assert "were measured from node-4" in sentence
 
