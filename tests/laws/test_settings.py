@@ -223,7 +223,8 @@ def test_a_key_that_one_protocol_of_a_sweep_uses_gets_no_warning(observe):
 def test_the_effect_in_one_scenario_limits_the_warning_about_all():
     failed = (Scenario(failed_at="2m", failed_nodes=count) for count in (0, 0, 1))
 
-    said = IdleSettings(map(SettingsWatch, failed)).diagnostics(are_runs_over=False)
+    idle = IdleSettings(map(SettingsWatch, failed))
+    said = [one.text for one in idle.diagnostics(are_runs_over=False)]
 
     assert claim_about("failed_at", said) == " beyond keeping the nodes up"
 
