@@ -61,6 +61,7 @@ MOVED = {
     "scenario.partitions": "scenario.protocol.partitions",
     "scheduled_run": "cluster.scheduled_run",
     "search.failures.verdict": "search.fixes.verdict",
+    "search.fuzzing.unused_functions": "cluster.unused_functions",
     "shrink": "search.shrinking",
     "simulation": "cluster",
     "simulation.guard.unwinding": "support.unwinding",

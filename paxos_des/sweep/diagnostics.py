@@ -6,7 +6,7 @@ import msgspec
 import pandas as pd
 
 from paxos_des.cluster.idle_settings.watch import IdleSettings
-from paxos_des.search.fuzzing.unused_functions import never_ran
+from paxos_des.cluster.unused_functions import never_ran
 from paxos_des.support.diagnostic_kinds import KINDS, NEARLY_ALL
 from paxos_des.support.diagnostics import Collector, Diagnostic
 from paxos_des.sweep import cautions

@@ -5,8 +5,8 @@ import inspect
 import pytest
 
 from paxos_des import Node, Scenario
+from paxos_des.cluster.unused_functions import UnusedFunctions
 from paxos_des.search.fuzzing.fuzz import fuzz
-from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 
 
 def helper():
