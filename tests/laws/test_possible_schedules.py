@@ -170,6 +170,17 @@ def test_a_shrunk_failure_is_possible(keys, audit):
     assert audit(small.scenario, small.schedule) == []
 
 
+@pytest.mark.parametrize("drop", [0, 0.1])
+def test_a_shrunk_failure_of_paxos_has_only_the_losses_that_its_scenario_allows(drop):
+    scenario = Scenario.named("duel").replace(protocol="ignores-accepted-values", drop=drop)
+    run = next(run for seed in range(300) if (run := simulate(scenario, seed=seed)).violations)
+
+    small = shrink(run, runs_max=600).failure
+
+    has_loss = any(one.key.kind == "drop" for one in small.schedule)
+    assert has_loss == bool(small.scenario.drop) == bool(drop)
+
+
 def test_a_counterexample_of_explore_is_possible_and_stays_so_when_it_is_shrunk(audit):
     keys = {"nodes": 2, "clients": 1, "requests": 2, "max_in_flight": 2, "first_contact": "node-0"}
     found = explore(Scenario(protocol=Impatient, **keys)).failure

@@ -6,8 +6,7 @@ leases, or one that is made for reliable links, may then fail although it has no
 Choices that a seed draws are allowed by construction. Whatever makes up overrides asks
 `why_impossible`: the directors of `fuzz` and Hypothesis, the shrinker, `explore` and `replay`.
 
-The built-in Paxos `allows_any_timing`. For it, a lost message is the same as one that outlasts the
-run, so its shrunk schedules may say either.
+The built-in Paxos `allows_any_timing`, so only its losses and duplicates have to fit its links.
 """
 
 from collections.abc import Callable, Iterable

@@ -401,8 +401,6 @@ class Oracle:
             return False
         if self._bound is not None and not keeps_bound(scenario, self._bound, schedule):
             return False
-        if allows_any_timing(self.failure.scenario):
-            return True
         new = [one for one in schedule if one not in self._checked]
         if why_impossible(scenario, new, has_any_timing=not self.is_strict):
             return False

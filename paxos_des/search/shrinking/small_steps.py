@@ -4,8 +4,10 @@ They take many runs, so they come when a failure is small. See also `ddmin`.
 """
 
 from contextlib import suppress
+from functools import partial
 
 from paxos_des.errors import ScenarioError
+from paxos_des.search.failures.possible_runs import why_impossible
 from paxos_des.search.shrinking.choice_passes import simpler
 from paxos_des.search.shrinking.ddmin import remove_faults, without
 from paxos_des.search.shrinking.misses import Misses
@@ -97,7 +99,10 @@ def change_numbers(misses: Misses, failing: FailingSchedule) -> FailingSchedule:
     for key in numeric_keys(failing.scenario):
         if not misses.is_new((key, getattr(failing.scenario, key), failing.size)):
             continue
+        problem_of = partial(why_impossible, overrides=failing.schedule, has_any_timing=True)
         for scenario in other_numbers(failing.scenario, key):
+            if problem_of(scenario) != problem_of(failing.scenario):
+                continue  # as with `drop = 0` and a lost message
             other = misses.oracle.still_fails(scenario, failing.schedule)
             if other is None:
                 continue
