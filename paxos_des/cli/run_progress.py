@@ -43,7 +43,8 @@ class RunProgress:
         if wait := self._cluster.stop_condition.describe_wait():
             return f"; {wait}"
         pending = self._requests - self._completed
-        if pending > 0 and 2 * self._last_completed_us < self._cluster.env.now:
+        are_all_sent = self._requests >= self._cluster.scenario.total_requests
+        if pending > 0 and (are_all_sent or 2 * self._last_completed_us < self._cluster.env.now):
             return (
                 f"; waiting for {pluralize(pending, 'response')}, with none since "
                 f"{format_duration(self._last_completed_us)} (to end sooner, set horizon)"

@@ -93,8 +93,8 @@ class RunTrace:
 
 
 class Stats(msgspec.Struct, frozen=True, kw_only=True):
-    """A run's counts and latencies. For a custom protocol, a request is chosen when a value that
-    contains its `Request` has a quorum of `VoteCast`s.
+    """A run's counts and latencies. For a custom protocol, `chosen` counts each `Request` within a
+    value that has a quorum of `VoteCast`s.
     """
 
     messages: dict[str, int]  # number of messages sent, by type, without the network's duplicates
@@ -110,7 +110,7 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
     reply_us: Sequence[int]
     """Latency of each request, from its arrival at the client, in order of completion."""
     elections: int  # number of times a node began to consider itself primary
-    unknown: tuple[str, ...] = ()  # the fields that are only lower bounds, and that reports omit
+    unknown: tuple[str, ...] = ()  # fields that are only lower bounds
     _repr_pretty_ = display_fields
 
     if not TYPE_CHECKING:  # pragma: no branch - or any name would pass
