@@ -20,7 +20,7 @@ from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.support.diagnostic_kinds import ANY, KINDS, UntestedWarning
 
 _Verdict = Literal["ok", "violated", "unknown", "not checked"]
-_WRAPPERS = ("contextlib", "hypothesis")
+_WRAPPERS = ("contextlib", "functools", "hypothesis")
 """They call our functions for the user, so a warning should not point at them."""
 
 
