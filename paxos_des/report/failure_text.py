@@ -61,7 +61,7 @@ def failure_page(
     overrides = pluralize(len(failure.schedule), "override")
     told = told or explanation_of(run)
     lines = [
-        *replace(told, foot=told.foot[:1]).lines(),
+        *replace(told, foot=told.foot[:1], is_whole=True).lines(),
         "",
         *labelled("scenario", variation(failure.scenario, has_faults=False)),
         *labelled("", failure.scenario.summary_of_run(has_seed=False)),

@@ -13,7 +13,22 @@ from experiments.simpy_paxos import Acceptor
 _GUIDE = getsourcefile(Acceptor), "acceptor={}:Acceptor,leader={}:Leader"
 _FAST_PAXOS = "own_protocols/fast_paxos.py", "{}:Member"
 _NO_DISK = 'self.storage.map("slots")', "{}"
+_SEND, _PROMISE = "self.send(self.acceptors, message)", 'self.storage["promised"] = '
 _PLANTED = {
+    "no-resend": (*_GUIDE, (_SEND, f"if type(message) is Prepare or not replies:\n{'':16}{_SEND}")),
+    "any-ballot": (
+        *_GUIDE,
+        (
+            "(reply.ballot, reply.slot) == (message.ballot, message.slot)",
+            "reply.slot == message.slot",
+        ),
+    ),
+    "accept-no-promise": (
+        *_GUIDE,
+        (_PROMISE, f"{_PROMISE}promised if type(message) is Accept else "),
+    ),
+    "ballot-not-stored": (*_GUIDE, (' = self.storage["ballot"] = ', " = ")),
+    "minority": (*_GUIDE, ("len(replies) > len(", "len(replies) >= len(")),
     "guide": (*_GUIDE, ("vote.slot >= m", "vote.slot > m")),
     "own-votes": (
         "detection/protocols/stable.py",
@@ -39,8 +54,8 @@ def buggy_keys(name):
 
 
 @cache
-def shrunk_run(name):
+def shrunk_run(name, **options):
     saved = (Path(__file__).with_name("shrunk") / f"{name}.json").read_bytes()
-    run = msgspec.json.decode(saved, type=Proof).replay(buggy_keys(name))
+    run = msgspec.json.decode(saved, type=Proof).replay(buggy_keys(name), **options)
     assert run.first_violation is not None, f"{name} no longer fails"
     return run

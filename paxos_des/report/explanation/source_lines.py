@@ -38,12 +38,12 @@ class SourceLines:
         others = [other for other in self._distinct if other[0] is inner]
         for depth, caller in enumerate(stack):
             if any(other[depth:] and other[depth] is not caller for other in others):
-                origin = f"line {caller.first}" if caller.file == inner.file else _place(caller)
-                return f"{_place(inner)} from {origin}"
-        return _place(inner)
+                origin = f"line {caller.first}" if caller.file == inner.file else place_of(caller)
+                return f"{place_of(inner)} from {origin}"
+        return place_of(inner)
 
 
-def _place(statement: Statement) -> str:
+def place_of(statement: Statement) -> str:
     return f"{Path(statement.file).name}:{statement.first}"
 
 

@@ -45,9 +45,18 @@ def tables_of(story: Story, values: SlotValues) -> Iterator[list[str]]:
     threads = [
         f"At {time}, {node}'s {one}" for node in nodes for one in story.threads.get(node, ())
     ]
-    waiting = ["".join(step.text) for step in story.steps if step.kind == "waiting"]
-    for texts in (stalls, threads, waiting if run.first_violation else []):
-        yield [line for text in first_lines(texts) for line in wrapped(text, most=6)]
+    for texts in (stalls, threads):
+        yield _paragraphs(texts)
+
+
+def states_of(story: Story) -> list[str]:
+    """Return what each node has when a deadline is missed."""
+    steps = story.steps if story.run.first_violation else ()
+    return _paragraphs(["".join(step.text) for step in steps if step.kind == "waiting"])
+
+
+def _paragraphs(texts: list[str]) -> list[str]:
+    return [line for text in first_lines(texts) for line in wrapped(text, most=6)]
 
 
 def rounds_table(story: Story, values: SlotValues | None = None) -> list[str]:

@@ -6,13 +6,13 @@ from paxos_des.checks.values import describe_ballot
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.differences import Update, describe_path, value_at
 from paxos_des.report.explanation.findings import Findings
-from paxos_des.report.explanation.ranking import counted_steps
 from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.vote_trail import VoteTrail, reports_before
-from paxos_des.report.snapshots import ABSENT, is_same, is_variable, own_name, stored_name
+from paxos_des.report.snapshots import ABSENT, is_same, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.changes import first_lines
 from paxos_des.report.story.slot_values import SlotValues
+from paxos_des.sim.events import SendEvent
 
 _OTHER_SLOTS_MAX = 4  # more would not fit on the line
 
@@ -32,19 +32,21 @@ class TrailWriter(StepWriter):
 
     def effects(self, call: HandlerCall) -> list[str]:
         trail = self._trail
-        sent = [one for one in call.sent if trail.slot_steps.is_for_slot(one.index)]
+        sent = [one for one in call.sent if trail.is_about_ballots(one)]
         if call not in trail.senders:
             sent = [one for one in call.sent if one.index in self._story.recorder.early]
         elif call in trail.held or not sent:
             sent = call.sent
-        taken = call.taken if call in trail.senders else ()
         return [
-            *self._inbox(call, [one for one in taken if self._subject.is_in(one.message)]),
-            *(self._tallies(call) if call in trail.quorums and not self._reader.voters else ()),
+            *self._inbox(call, call.taken if call in trail.quorums else ()),
+            *self._conditions(call),
             *(self._held_vote(call) if call in trail.held else ()),
             *self._changes(call, [one for one in self._updates(call) if self._matters(call, one)]),
             *self._outputs(call, sent),
         ]
+
+    def _leads_to_slot(self, call: HandlerCall, sent: SendEvent) -> bool:
+        return super()._leads_to_slot(call, sent) or self._trail.is_about_ballots(sent)
 
     def _matters(self, call: HandlerCall, update: Update) -> bool:
         """Return whether a change is a loss, an unreported promise or vote, or a leader's number or
@@ -54,6 +56,10 @@ class TrailWriter(StepWriter):
         if call not in trail.calls or update.direction < 0:
             is_reset = call.kind == RESTART and not isinstance(update.old, list | dict | frozenset)
             return is_reset or self._subject.is_loss(update)
+        if call in trail.setters and call not in trail.votes:
+            is_plain = not isinstance(update.new, list | dict | frozenset)
+            read = *self._read_later(call), *(place.path for place in call.code.places())
+            return is_plain and update.path in read
         if call in trail.votes or (call in trail.held and not self._reader.voters):
             in_memory = (one for one in call.state_updates if one.keys and not one.is_stored)
             is_copy = update.is_stored and any(is_same(one.new, update.new) for one in in_memory)
@@ -63,19 +69,6 @@ class TrailWriter(StepWriter):
             return is_stored or self._subject.is_about(update)
         is_flag = not (update.keys or call.learned) and isinstance(update.new, int | str)
         return is_flag and update.path in self._read_later(call)
-
-    def _tallies(self, call: HandlerCall) -> Iterator[str]:
-        """Yield the responses that a step counts, or a tally that has the leader's own promise."""
-        counted = counted_steps(call, self._story.origins)
-        names = {
-            step: own_name(path[0]) if is_variable(path[0]) else describe_path(path)
-            for step, path in counted.items()
-        }
-        yield from self._held_messages(call, names)
-        for update in call.state_updates if call.source in self._trail.held and not counted else ():
-            tally = value_at(call.after, update.path[:-1])
-            if update.path[-1] == call.sender and type(tally) is dict and call.node in tally:
-                yield f"reads {describe_path(update.path[:-1])} = {self._value(tally)}"
 
     def _held_vote(self, promise: HandlerCall) -> Iterator[str]:
         """Yield what the sender of a promise has voted for: as it reports it, or else stores it."""

@@ -8,6 +8,9 @@
 If the protocol reports its votes, the violation names both votes. Otherwise, each value is followed
 back from the step that first learns it, through the responses that this step counts. The checks of
 the built-in Paxos end the run at the proposal, so there is no fourth step.
+
+An acceptor that breaks a promise needs less: its two reports, the step that set the state which it
+tests, and the late message.
 """
 
 from collections.abc import Iterator, Sequence
@@ -21,12 +24,13 @@ from paxos_des.node.runtime.logs import log_and_index, slot_from_json
 from paxos_des.node.values.equality import value_key
 from paxos_des.report.explanation.ranking import counted_steps
 from paxos_des.report.explanation.slot_steps import SlotSteps
-from paxos_des.report.snapshots import is_same
-from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.snapshots import is_same, is_variable
+from paxos_des.report.steps.handler_calls import START, HandlerCall
 from paxos_des.report.story.reader import as_value
 from paxos_des.report.story.story import Story
 from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry
+from paxos_des.sim.events import SendEvent
 from paxos_des.sim.link_words import join_names
 
 
@@ -54,6 +58,10 @@ class VoteTrail:
         self.votes: list[HandlerCall] = []
         self.quorums: list[HandlerCall] = []  # the steps that end a phase
         self.senders: list[HandlerCall] = []  # the steps whose messages matter
+        self.setters: list[HandlerCall] = []  # the steps whose ballots a later one reads
+        self.proposing: list[HandlerCall] = []  # ends phase 1, or else proposes the later value
+        made = reports_before(story, "PromiseMade", len(story.entries), story.violated_slot)
+        self._promises = {story.recorder.owner(entry["index"]) for entry in made}
         entries = [story.entries[index] for index in sorted(violation.evidence)]
         reports = reports_before(story, "VoteCast", len(story.entries), story.violated_slot)
         self._votes = list(filter(None, (story.recorder.owner(it["index"]) for it in reports)))
@@ -64,6 +72,8 @@ class VoteTrail:
         elif violation.check in ("proposals", "ballots"):
             ballots = [self._of_votes(some) for some in (entries[:-1], entries[-1:]) if some]
         else:
+            if violation.check == "promises" and story.reader.acceptors and not story.reader.voters:
+                self._follow_broken_promise(entries)
             return
         found = [ballot for ballot in ballots if ballot is not None]
         self.leads += [call for it in found for call in (it.proposal, *it.votes[:1], *it.learning)]
@@ -72,8 +82,34 @@ class VoteTrail:
         if len(found) == len(ballots) > 1 and found[-1].promises:
             self._choose_steps(found[0], found[-1], is_same_ballot=violation.check == "ballots")
 
+    def is_about_ballots(self, sent: SendEvent) -> bool:
+        """Return whether a message is for the slot, or has the type of one that gets a promise."""
+        asking = {type(call.message) for call in self._promises if call and call.is_from_peer}
+        return self.slot_steps.is_for_slot(sent.index) or type(sent.message) in asking
+
+    def _follow_broken_promise(self, entries: Sequence[Entry]) -> None:
+        story = self._story
+        owners = (story.recorder.owner(it["index"]) for it in entries if it["event"] != "crash")
+        reports = list(filter(None, owners))
+        if not reports[1:] or not all(call.is_watched for call in reports):
+            return
+        last = max(reports, key=lambda call: call.number)
+        self.votes = [call for call in reports if call in self._votes]
+        for place in last.code.places():
+            origin = story.origins.setter(place, last.number)
+            if origin and origin.is_exact and not is_variable(place.path[0]):
+                self.setters += [origin.call] if origin.call.kind != START else []
+        late = [sent for sent, node in story.delayed.values() if node == last.node]
+        senders = [call for call in map(story.recorder.owner, late) if call]
+        self.senders = [it for it in senders if any(map(self.is_about_ballots, it.sent))][-2:]
+        self.senders = [it for it in (*self.senders, last.source) if it and it.number < last.number]
+        self.setters += reports
+        self.calls = [*self.setters, *self.senders]
+
     def _choose_steps(self, earlier: _Ballot, later: _Ballot, *, is_same_ballot: bool) -> None:
         """Of the earlier votes, show one whose acceptor should have stopped the later value."""
+        if is_same_ballot and earlier.proposal.node == later.proposal.node:
+            later = later._replace(promises=[])  # no promise allows a leader a second value
         for promise in later.promises:
             own = [vote for vote in self._votes if vote.node == promise.node]
             self.held[promise] = next((it for it in own[::-1] if it.number < promise.number), None)
@@ -85,6 +121,7 @@ class VoteTrail:
             if held.node == vote.node and not is_same(held.message, vote.message):
                 self.votes.append(held)  # it has replaced that vote
         self.senders = [*later.promises, *later.phase_1_end, later.proposal]
+        self.proposing = later.phase_1_end or [later.proposal]
         if promisers.isdisjoint(promise.node for promise in earlier.promises):
             self.senders += earlier.phase_1_end  # either may lack a quorum
         for promise in earlier.promises:  # a restart may have erased it
@@ -95,9 +132,10 @@ class VoteTrail:
         first, second = (self.slot_steps.ballots_in(one.proposal) for one in (earlier, later))
         if is_same_ballot or (first and first == second):
             self.senders += earlier.opening, earlier.proposal, later.opening
+            self.setters += earlier.opening, later.opening
         self.quorums = [
             *earlier.phase_1_end,
-            *later.phase_1_end,
+            *self.proposing,
             *earlier.learning,
             *later.learning,
         ]
@@ -115,7 +153,14 @@ class VoteTrail:
         promises = list(filter(None, map(story.recorder.owner, made)))
         openings = (call for call in map(self._initiator, promises) if call.node == proposal.node)
         ballot = self._ballot(next(openings, None), proposal, votes, [])
-        return ballot._replace(promises=ballot.promises or promises)
+        if ballot.promises:
+            return ballot
+        # The proposer may have found its promises in the inbox, even those of another ballot.
+        taken = [it.source for it in proposal.taken if it.source and it.source in self._promises]
+        handled = [it.source for it in (proposal, *proposal.earlier()) if not it.kept]
+        unsent = [it for it in promises if not any(proposal.node in one.to for one in it.sent)]
+        known = [*taken, *(it for it in promises if it in handled or it in unsent)]
+        return ballot._replace(promises=list(dict.fromkeys(known)))
 
     def _of_proposal(self, entry: Entry) -> list[_Ballot | None]:
         """Follow a proposal of the built-in Paxos, and the earlier votes for other values."""

@@ -64,13 +64,19 @@ def story_for_steps(run: Run, watched: range, detailed: Collection[int]) -> Stor
 
 
 def add_details(run: Run, calls: Collection[HandlerCall]) -> bool:
-    """Repeat a run, and give some of its watched steps the values of their lines. Return whether
-    they have happened again.
-    """
+    """Give some watched steps the values of their lines. Return whether the run has repeated."""
+    details = details_of(run, calls)
+    for call, again in (details or {}).items():
+        call.take_code_of(again)
+    return details is not None
+
+
+def details_of(run: Run, calls: Collection[HandlerCall]) -> dict[HandlerCall, HandlerCall] | None:
+    """Repeat a run, and return some of its watched steps in detail; None if the run differs."""
     numbers = {call.number for call in calls if call.is_watched}
     attention = replace(_attention_to_code(run), detailed=numbers, last=max(numbers, default=0))
     if attention.code is None or not numbers:
-        return True
+        return {}
     checked = numbers
     if attention.checks != CHECKS:  # a step shows an invariant only if it fails
         checked = {call.number for call in calls if ErrorEvent in map(type, call.outputs)}
@@ -78,11 +84,8 @@ def add_details(run: Run, calls: Collection[HandlerCall]) -> bool:
     attention = replace(attention, checked=checked)
     again = {_outline(call): call for call in record_again(run, attention)}
     if not all(_outline(call) in again for call in calls if call.is_watched):
-        return False
-    for call in calls:
-        if call.is_watched:
-            call.take_code_of(again[_outline(call)])
-    return True
+        return None
+    return {call: again[_outline(call)] for call in calls if call.is_watched}
 
 
 def _outline(call: HandlerCall) -> tuple[object, ...]:

@@ -61,14 +61,14 @@ class TakesFirstOffer(Node):
         self.learned(0, "other")
 
 
-def test_a_message_held_in_a_local_variable_is_named_once(monkeypatch):
+def test_a_message_held_in_a_local_variable_is_named_even_without_its_step(monkeypatch):
     run = run_of(TakesFirstOffer, nodes=1)
     assert "run's offers[0] = Offer(value='first')" in run.explain()
-    assert "reads " not in run.explain()
+    assert run.explain().count("` is ") == 1
 
     for limit in ("STEPS_MAX", "RANKED_MIN"):
         monkeypatch.setattr(f"paxos_des.report.explanation.findings.{limit}", 1)
-    assert re.search(r"reads offers, changed in #\d on Offer\(value='first'", run.explain())
+    assert re.search(r"offers = \[Offer\(value='first'.*changed in #\d by the Offer", run.explain())
 
 
 class Counts(Node):

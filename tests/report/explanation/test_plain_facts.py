@@ -136,8 +136,10 @@ class TakesLate(Node):
         assert vote is None
 
 
-def test_a_step_counts_the_messages_that_it_takes_from_its_inbox():
-    assert "received in #3 (3 messages in total)" in run_of(TakesLate).explain()
+def test_a_step_names_the_messages_that_it_takes_from_its_inbox():
+    taken = re.findall(r"takes Vote\(term=(\d)\) .* in #(\d)", run_of(TakesLate).explain())
+
+    assert taken == [("0", "3"), ("1", "4"), ("2", "5")]
 
 
 class Counts(Node):

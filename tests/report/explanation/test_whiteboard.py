@@ -29,7 +29,7 @@ def test_the_promise_of_the_guides_bug_lacks_the_vote():
     assert re.match(r"(?s)acceptor-0 .*has voted for A in slot 0.*Promise\(.*votes=\(\)\)", promise)
     assert re.search(r"sends Accept\(.*slot=0, value=B\)", proposal)
     assert re.search(r"(?s)votes for B in slot 0.*✗", conflict)
-    assert len(assert_explained(shrunk_run("guide-slot-0")).lines()) <= 25
+    assert len(assert_explained(shrunk_run("guide-slot-0")).lines()) <= 30
 
 
 def test_a_long_promise_shows_where_it_starts():
@@ -56,7 +56,7 @@ def test_a_leaders_own_promise_is_shown_and_a_harmless_restart_is_not():
     text = "\n".join(steps_of("own-votes"))
 
     assert re.search("node-0 timer election fires\nhas voted for A in slot 1", text)
-    assert "reads promises = {'node-0': {}, 'node-1': {}}" in text
+    assert "is true: self.promises = {'node-0': {}, 'node-1': {}}" in text
     assert "restarts" not in text
 
 
@@ -79,8 +79,8 @@ def test_a_promise_that_a_restart_erases_is_shown():
 def test_a_step_names_the_responses_that_it_counts_and_no_other_variable():
     text = "\n".join(steps_of("serial.duplicate-replies"))
 
-    assert re.search(r"← (acceptor-\d) .*\nreads .*replies, .* from \1\n", text)
-    assert set(re.findall(r"reads (\S+),", text)) == {"replies"}
+    assert re.search(r"← (acceptor-\d) .*\n(`.*\n)*.*replies = .* from \1 and in this step", text)
+    assert set(re.findall(r": (\S+) = .*\(changed in #", text)) == {"replies"}
     assert not re.search("from the inbox|only local variables", text)
 
 

@@ -1,0 +1,75 @@
+"""Prints the last conditions that a step has tested, under the steps where they say the most.
+
+These are the step that completes a violation, the proposal of a second value, the steady state
+of a stall, and a step that counts messages which the summary does not show.
+"""
+
+from collections.abc import Iterator
+
+from paxos_des.report.differences import overlap
+from paxos_des.report.explanation.findings import Findings
+from paxos_des.report.explanation.ranking import counted_steps
+from paxos_des.report.explanation.source_lines import place_of
+from paxos_des.report.explanation.step_words import StepWords, name_for
+from paxos_des.report.snapshots import ABSENT
+from paxos_des.report.steps.conditions import Operand, conditions_of
+from paxos_des.report.steps.handler_calls import RESTART, START, HandlerCall
+from paxos_des.report.steps.tracer import Read
+from paxos_des.report.story.changes import first_lines
+from paxos_des.report.value_text import truncate
+from paxos_des.sim.link_words import join_names
+
+_CONDITIONS_MAX, _OPERANDS_MAX, _VALUE_SIZE, _TEST_SIZE = 4, 4, 80, 160
+
+
+def condition_lines(call: HandlerCall, found: Findings, words: StepWords) -> Iterator[str]:
+    if call not in found.details:
+        return
+    trail, outputs = found.whiteboard, found.evidence
+    if trail and call in trail.proposing:
+        outputs = outputs | {it.index for it in call.sent if trail.slot_steps.is_for_slot(it.index)}
+    conditions = conditions_of(found.details[call], outputs)
+    conditions = [one for one in conditions if one.line.statement.file not in found.roles]
+    if call in found.steady:
+        conditions = conditions if call.is_idle else conditions[-1:]
+    elif not found.is_decisive(call):
+        is_relevant = call in trail.quorums if trail else call is not found.progress
+        counted = counted_steps(call, found.story.origins) if is_relevant else {}
+        tallies = [path for step, path in counted.items() if step not in found.calls]
+        conditions = [
+            one
+            for one in conditions
+            if any(it.read.place and it.read.place.path in tallies for it in one.operands)
+        ][-1:]
+    for line, operands in conditions[-_CONDITIONS_MAX:]:
+        values = first_lines([_operand(call, one, words) for one in operands], _OPERANDS_MAX)
+        test, outcome = truncate(line.statement.test_text, _TEST_SIZE), str(line.outcome).lower()
+        yield f"`{test}` is {outcome}: {'; '.join(values)}  ({place_of(line.statement)})"
+
+
+def _operand(call: HandlerCall, operand: Operand, words: StepWords) -> str:
+    read, assignment, copied = operand
+    text = f"{read.expression.text} is missing"
+    if read.value is not ABSENT:
+        text = f"{read.expression.text} = {words.value_in(call, _VALUE_SIZE, read.value)}"
+    notes = [f"set on line {assignment.statement.first}"] if assignment else []
+    if copied:
+        notes[0] += f" from {copied.expression.text}"
+    if copied or not assignment:
+        notes += _origin(call, copied or read, words)
+    return f"{text} ({', '.join(notes)})" if notes else text
+
+
+def _origin(call: HandlerCall, read: Read, words: StepWords) -> Iterator[str]:
+    origins, place = words.story.origins, read.place
+    if place is None or not place.path or call.kind in (START, RESTART):
+        return
+    if read.is_changed:
+        counted = [
+            f"in #{step.number} by the {step.kind} from {name_for(call, step.sender)}"
+            for step, path in counted_steps(call, origins).items()
+            if overlap(path, place.path) and not step.kept
+        ]
+        yield f"changed {join_names([*counted[-_OPERANDS_MAX:], 'in this step'])}"
+    elif (origin := origins.setter(place, call.number)) and origin.call.kind != START:
+        yield f"last changed {'in' if origin.is_exact else 'before'} #{origin.call.number}"

@@ -1,0 +1,89 @@
+"""The conditions that a step has tested, with their values and where each value comes from.
+
+All of this is read from the record of a step. Nothing here says that a condition is wrong.
+"""
+
+from collections.abc import Container, Iterator, Sequence
+from typing import NamedTuple
+
+from paxos_des.report.snapshots import ObjectCopy, is_same, snapshot_of
+from paxos_des.report.steps.handler_calls import HandlerCall, HeldOutput
+from paxos_des.report.steps.statements import Function
+from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
+
+_EVENT_FLAGS = (".processed", ".triggered", ".is_alive")
+
+
+class Operand(NamedTuple):
+    """A value in a condition. If it is a variable that this step has assigned, `assignment` is that
+    line, and `copied` is the part of the node's state that it has copied, if any.
+    """
+
+    read: Read
+    assignment: RanLine | None = None
+    copied: Read | None = None
+
+
+class Condition(NamedTuple):
+    """The last test of an `if`, a `while` or a `case` in a step."""
+
+    line: RanLine
+    operands: list[Operand]
+
+
+def conditions_of(call: HandlerCall, outputs: Container[int] = ()) -> list[Condition]:
+    """Return the conditions of a step that was recorded in detail, in the order of their last test.
+
+    They end at the last line with one of these `outputs`, which are indexes in the trace. Those
+    that only find out which message, timer or event has woken the node are omitted.
+    """
+    lines = list(_finished_lines([one for one in call.code.calls if not one.is_check]))
+    ends = [at for at, (_, line) in enumerate(lines) if _has_output(line, outputs)]
+    causes = snapshot_of(call.message), call.kind.removeprefix("timer ")
+    assignments: dict[tuple[Function, object], tuple[RanLine, object]] = {}
+    found: dict[object, Condition] = {}
+    for function, line in lines[: max(ends, default=None)]:
+        if line.outcome is not None:
+            reads = _data_in(line)
+            if not all(any(is_same(read.value, one) for one in causes if one) for read in reads):
+                operands = [
+                    _operand(read, *assignments.get((function, read.expression.text), (None, None)))
+                    for read in reads
+                ]
+                found.pop(line.statement, None)
+                found[line.statement] = Condition(line, operands)
+        for update in line.variables:
+            assignments[function, update.path[0]] = line, update.new
+    return list(found.values())
+
+
+def _finished_lines(calls: Sequence[FunctionCall]) -> Iterator[tuple[Function, RanLine]]:
+    """Yield each line after those of the functions that it calls."""
+    for call in calls:
+        for line in call.lines:
+            yield from _finished_lines(line.calls)
+            yield call.function, line
+
+
+def _has_output(line: RanLine, indexes: Container[int]) -> bool:
+    events = (one.event if type(one) is HeldOutput else one for one in line.outputs)
+    return any(getattr(event, "index", None) in indexes for event in events)
+
+
+def _data_in(line: RanLine) -> list[Read]:
+    """Return what a line reads, and what the functions that it calls read of the node's state."""
+    inner = (read for call in line.calls for one in call.all_lines() for read in one.reads)
+    reads: dict[str, Read] = {}
+    for read in (*line.reads, *(read for read in inner if read.place and read.place.path)):
+        is_event = type(read.value) is ObjectCopy and read.value.name == "ConditionValue"
+        is_flag = read.place is None and read.expression.text.endswith(_EVENT_FLAGS)
+        if read.expression.is_shown and not (is_event or is_flag):
+            reads.setdefault(read.expression.text, read)
+    return list(reads.values())
+
+
+def _operand(read: Read, assignment: RanLine | None, value: object) -> Operand:
+    if assignment is None or not is_same(value, read.value):
+        return Operand(read)
+    state = (one for one in assignment.reads if one.place and one.expression.is_shown)
+    return Operand(read, assignment, next((it for it in state if is_same(it.value, value)), None))

@@ -1,0 +1,192 @@
+"""Reads a printed summary, and checks its statements against the trace and the source files.
+
+It shares no code with the writer, and sees only the text.
+"""
+
+import ast
+import re
+from collections import Counter
+from dataclasses import dataclass, field
+
+from paxos_des import with_deliveries
+
+_UNITS_US = {"µs": 1, "ms": 1_000, "s": 1_000_000}
+_TIME = r"([\d.]+) (µs|ms|s)"
+_HEADING = re.compile(rf"#(\d+) +{_TIME}  (\S+) (?:← (\S+)  (\w*)|timer (.*?) fires)?")
+_PLACE = r"  \(\w+\.py:(\d+)"
+
+
+@dataclass
+class Step:
+    number: int
+    at_us: int
+    node: str
+    sender: str | None
+    kind: str | None
+    is_timer: bool
+    heading: str
+    effects: list[str] = field(default_factory=list)
+
+
+def microseconds(number, unit):
+    return round(float(number) * _UNITS_US[unit])
+
+
+def steps_in(text):
+    steps, step = [], None
+    for line in text.splitlines():
+        if found := _HEADING.match(line):
+            number, time, unit, node, sender, kind, timer = found.groups()
+            kind = "Request" if sender and sender.startswith("client") else kind
+            sender = node if sender == "itself" else sender
+            step = Step(int(number), microseconds(time, unit), node, sender, kind, timer, line)
+            steps.append(step)
+        elif not line or re.match(rf" +{_TIME}  (fault|override):", line):
+            step = None
+        elif step:
+            step.effects.append(line.strip())
+    return steps
+
+
+class Reader:
+    """`checked` counts the statements of each kind. The protocol is the starter with a bug: it
+    reports all its promises and votes.
+    """
+
+    def __init__(self, run, source):
+        self.trace, self.source = list(run.trace), source.splitlines()
+        self.tree = ast.parse(source)
+        self.end_us = run.first_violation.time_us
+        self.disk_us = 0 if run.scenario.to_dict()["fsync"] == "0us" else 20_000
+        self.checked = Counter()
+        self.deliveries = [
+            (entry, self.trace[entry["message_id"]])
+            for entry in with_deliveries(self.trace)
+            if entry["event"] == "deliver"
+        ]
+
+    def read(self, text):
+        steps = steps_in(text)
+        assert steps
+        for step in steps:
+            self.check_heading(step)
+            for effect in step.effects:
+                self.check_effect(step, effect, steps)
+        assert not re.search("needs a (VoteCast|PromiseMade)", text)
+
+    def own(self, step, event, wait_us=None):
+        """Return the entries that a step may have caused, at once or after a write."""
+        wait_us = self.disk_us if wait_us is None else wait_us
+        entries = (one for one in self.trace if 0 <= one["time_us"] - step.at_us <= wait_us)
+        return [one for one in entries if one["event"] == event and one["node"] == step.node]
+
+    def arrivals(self, node, kind, sender=None):
+        """Return when a node has received such messages, each with its send entry."""
+        return [
+            (entry["time_us"], sent)
+            for entry, sent in self.deliveries
+            if entry["node"] == node and sent["message"]["type"] == kind
+            if sender in (None, sent["node"])
+        ]
+
+    def check_heading(self, step):
+        times_us = [
+            one["time_us"]
+            for one in self.trace
+            if one["event"] == "timer" and one["node"] == step.node
+        ]
+        if step.sender:
+            arrivals = self.arrivals(step.node, step.kind, step.sender)
+            times_us = [at_us for at_us, _ in arrivals]
+        if step.sender or step.is_timer:
+            assert step.at_us in times_us, step
+            self.checked["cause"] += 1
+        if found := re.search(rf"sent {_TIME} earlier", step.heading):
+            sent_us = step.at_us - microseconds(*found.groups())
+            assert any(it["time_us"] <= sent_us for at_us, it in arrivals if at_us == step.at_us)
+            assert any(
+                one["event"] == "send" and (one["node"], one["time_us"]) == (step.sender, sent_us)
+                for one in self.trace
+            ), step
+        if "also received in" in step.heading:
+            assert min(at for at, _ in self.arrivals(step.node, step.kind)) <= step.at_us, step
+            assert len(self.arrivals(step.node, step.kind)) > 1, step
+        if "without progress" in step.heading:
+            self.check_repetition(step, set(times_us))
+
+    def check_repetition(self, step, times_us):
+        """The cause has come at least three times, each time with the messages that are shown."""
+        for kind in re.findall(r"(?m)^sends (\w+)", "\n".join(step.effects)):
+            times_us &= {
+                one["time_us"]
+                for one in self.trace
+                if one["event"] == "send" and one["node"] == step.node
+                if one["message"]["type"] == kind
+            }
+        learned = {}
+        for one in self.trace:
+            if one["event"] == "learn" and one["time_us"] <= self.end_us:
+                learned.setdefault((one["node"], one["slot"]), one["time_us"])
+        since_us = max(learned.values(), default=0)
+        assert sum(since_us <= at_us <= self.end_us for at_us in times_us) >= 3, step
+        self.checked["repeats"] += 1
+
+    def check_effect(self, step, effect, steps):
+        if found := re.match(r"sends (\w+)", effect):
+            assert found[1] in [one["message"]["type"] for one in self.own(step, "send")], step
+            self.checked["sends"] += 1
+            if found[1] == "Promise" and any(it.startswith("has ") for it in step.effects):
+                self.check_promise(step, steps)
+        if effect.endswith("sends nothing") and self.own(step, "send", 0):
+            others = [it for it, _ in self.deliveries if it["time_us"] == step.at_us]
+            assert len(others + self.own(step, "timer")) > 1, step  # another step has sent it
+        if found := re.match(r"learns .* in slot (\d+)", effect):
+            assert int(found[1]) in [one["slot"] for one in self.own(step, "learn")], step
+        if found := re.match(r"votes for .* in slot (\d+)", effect):
+            assert int(found[1]) in [one["what"].get("slot") for one in self.own(step, "emit")]
+        if found := re.match(r"takes (\w+)\(ballot=(\(.*?\)).* received in (.*)", effect):
+            ballot = list(ast.literal_eval(found[2]))
+            earlier = [
+                sent
+                for at_us, sent in self.arrivals(step.node, found[1])
+                if at_us <= step.at_us and list(sent["message"]["ballot"]) == ballot
+            ]
+            assert len(earlier) >= found[3].count("#"), step
+            self.checked["takes"] += 1
+        if found := re.match(rf"`(.*)` is (true|false): (.*){_PLACE}", effect):
+            self.check_condition(step, steps, *found.groups())
+
+    def check_promise(self, step, steps):
+        """A promise that is shown with its vote reaches the leader before that proposes."""
+        proposal = [
+            it for it in steps if any(one.startswith("sends Accept(") for one in it.effects)
+        ]
+        sent = {one["index"] for one in self.own(step, "send")}
+        arrivals = self.arrivals(proposal[-1].node, "Promise", step.node)
+        in_time = [it for at_us, it in arrivals if at_us <= proposal[-1].at_us]
+        assert any(it.get("message_id", it["index"]) in sent for it in in_time), step
+        self.checked["promise"] += 1
+
+    def check_condition(self, step, steps, test, outcome, values, line):
+        """The condition is on its line. With the printed values, it has the printed outcome."""
+        (node,) = (
+            one
+            for one in ast.walk(self.tree)
+            if isinstance(one, ast.If | ast.While) and one.lineno == int(line)
+        )
+        assert ast.dump(ast.parse(f"({test})", mode="eval").body) == ast.dump(node.test), step
+        self.checked["condition"] += 1
+        for number in map(int, re.findall(r"changed (?:in|before) #(\d+)", values)):
+            assert number <= step.number, step
+            assert all(it.node == step.node for it in steps if it.number == number), step
+        for name, number in re.findall(r"(\w+) = [^;]* \(set on line (\d+)", values):
+            assert re.search(rf"\b{name}\b.*=", self.source[int(number) - 1]), step
+        for operand in sorted(values.split("; "), key=lambda one: -one.find(" = ")):
+            name, _, value = re.sub(r" \((set on|last ch|changed).*", "", operand).partition(" = ")
+            test = re.sub(rf"(?<![\w.]){re.escape(name)}(?![\w.])", lambda _, it=value: it, test)
+        try:
+            result = eval(test, {"__builtins__": {"len": len}})  # noqa: S307 - our own protocol
+        except (NameError, SyntaxError):  # a value is a message, or is abbreviated
+            return
+        assert bool(result) == (outcome == "true"), step
+        self.checked["outcome"] += 1

@@ -1,0 +1,141 @@
+"""A summary says why: it shows the conditions that a step tested, and all of it is true."""
+
+import linecache
+import re
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from failures import assert_explained
+from report.explanation.summary_reader import Reader
+from report.shrunk_runs import buggy_keys, shrunk_run
+from shell import in_process
+from sizes import sized
+
+from paxos_des import Node, Scenario, simulate
+
+STARTER = {"nodes": {"acceptor": 3, "leader": 3}, "clients": 2, "requests": 4, "fsync": "0us"}
+STALL = {
+    "faults": [{"at": "0ms", "crash": "acceptor-0"}], "drop": 0.15,
+    "liveness_deadline": "1s", "horizon": "1500ms",
+}  # fmt: skip
+CONFLICT = {"drop": 0.3, "duplicate": 0.2, "delay": "uniform 1ms 250ms", "horizon": "1500ms"}
+
+
+def checked_statements(run, text=None):
+    file = re.search(r"acceptor=(.*?):Acceptor", run.scenario.protocol)[1]
+    reader = Reader(run, Path(file).read_text(encoding="utf-8"))
+    reader.read(text or run.explain())
+    return reader.checked
+
+
+def failing_runs(name, keys):
+    scenario = Scenario(**STARTER | keys | buggy_keys(name))
+    runs = (simulate(scenario, seed=seed) for seed in range(sized(ci=4, full=150)))
+    return [run for run in runs if run.first_violation]
+
+
+def test_each_statement_about_a_generated_stall_is_true():
+    checked = sum(map(checked_statements, failing_runs("no-resend", STALL)), Counter())
+
+    assert {"cause", "repeats", "sends", "condition"} <= set(checked)
+
+
+def test_each_statement_about_a_generated_conflict_is_true():
+    checked = sum(map(checked_statements, failing_runs("minority", CONFLICT)), Counter())
+
+    assert {"cause", "sends", "outcome", "takes"} <= set(checked)
+
+
+def summary_of(name, check):
+    """Return a summary whose statements are true, with its steps by number."""
+    run = shrunk_run(name, checks=(check,))
+    told = assert_explained(run)
+    checked_statements(run, str(told))
+    return told, {one.call.number: "\n".join(one.texts) for one in told.moments if one.call}
+
+
+def test_a_stall_shows_the_condition_because_of_which_a_timer_does_nothing():
+    told, steps = summary_of("no-resend", "liveness")
+
+    assert "sends Accept" in steps[207]
+    assert "repeats" not in steps[207]
+    assert re.search(r"or not replies` is false: .*#207.*'acceptor-2'.*#212", steps[967])
+    assert "replies['acceptor-2'] = " in steps[212]
+    assert "requests.items[14] = " in steps[953]
+    assert not re.search(r"Heartbeat\(|Without a timeout|(?m:^At )", str(told))
+    assert len(told.lines()) <= 30
+
+
+def test_the_promises_are_those_that_the_leader_takes_from_its_inbox():
+    told, steps = summary_of("any-ballot", "proposals")
+
+    assert re.search(r"takes Promise\(ballot=\(1, .* received in #32 and #33", steps[57])
+    assert "`reply.slot == message.slot` is true" in steps[57]
+    assert "sends Prepare(ballot=(2, " in steps[57]
+    assert "Promise(ballot=(2, " not in str(told)
+    assert len(told.lines()) <= 30
+
+
+def test_a_broken_promise_shows_the_value_that_was_tested_and_the_step_that_set_it():
+    told, steps = summary_of("accept-no-promise", "promises")
+
+    assert list(steps) == [23, 38, 53, 62, 73]
+    assert re.search(r"< promised` is false: .*promised = \(1, 'leader-2'\) .*in #23\)", steps[73])
+    assert "storage['promised']: " in steps[23]
+    assert "(delayed to acceptor-0)" in steps[53]
+    assert len(told.lines()) <= 30
+
+
+def test_a_reused_ballot_shows_its_lines_and_the_old_responses_without_a_hint():
+    told, steps = summary_of("ballot-not-stored", "ballots")
+    chosen = re.compile(r"ballot: \(0, ''\) → \(1, 'leader-2'\)  \(\w+.py:\d+\)")
+
+    assert chosen.search(steps[14])[0] == chosen.search(steps[81])[0]
+    assert re.search(r"ballot: \(1, 'leader-2'\) → \(0, ''\)  \(\w+.py:\d+\)", steps[65])
+    assert re.findall(r"takes (\w+).* in #(\d+)", steps[81]) == [
+        ("Promise", "66"), ("Promise", "67"), ("Accepted", "68"),
+    ]  # fmt: skip
+    assert "Hint" not in str(told)
+
+
+class Ignores(Node):
+    def on_start(self):
+        self.seen = set()
+
+    def on_request(self, request):
+        if self.is_new(request):
+            self.seen.add(request)
+
+    def is_new(self, request):
+        return request not in self.seen
+
+
+def test_a_condition_has_the_state_that_its_helper_reads_and_only_all_has_every_node():
+    keys = "nodes=1", "requests=1", "request_timeout=50ms", "liveness_deadline=1s", "horizon=2s"
+    options = "--protocol", f"{__name__}:Ignores", *(f"--set={key}" for key in keys), "--seed=0"
+    short, whole = (in_process("show", *options, *more)[1] for more in ((), ("--all",)))
+
+    assert re.search(r"`self.is_new\(request\)` is false: .*self.seen = .*changed in #5\)", short)
+    assert "resumes  (repeats" not in short
+    assert ("At 2 s, " in short, "At 2 s, " in whole) == (False, True)
+
+
+@pytest.mark.parametrize("change", [Path.unlink, lambda file: file.write_text("x = 1\n" * 20)])
+def test_a_summary_has_no_conditions_if_the_source_is_missing_or_has_changed(tmp_path, change):
+    file = tmp_path / "counts.py"
+    file.write_text(
+        "from paxos_des import Node\n"
+        "class Counts(Node):\n"
+        "    def on_start(self):\n"
+        "        if len(self.name) > 2:\n"
+        "            self.learned(0, self.name)\n"
+    )
+    run = simulate(Scenario(protocol=f"{file}:Counts", nodes=2, requests=0))
+    assert "`len(self.name) > 2` is true" in run.explain()
+
+    change(file)
+    linecache.clearcache()
+
+    assert "learns 'node-1'" in run.explain()
+    assert "` is " not in run.explain()
