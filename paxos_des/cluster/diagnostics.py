@@ -60,7 +60,7 @@ def after_run(cluster: Cluster, suite: Suite, *, has_own_nodes: bool) -> Iterato
     if cluster.roster.first_learned_us is None:
         verdicts = suite.verdicts
         judged = [name for name, one in verdicts.items() if one == "ok" and name not in SAY_NOTHING]
-        if verdicts.get("something-chosen") == "unknown":  # which gives its own reason
+        if suite.verdict != "ok":  # it has its own reason
             yield Diagnostic(NOTHING_LEARNED.kind, NOTHING_LEARNED.subject, "")
         elif "ballots" in judged or not judged:
             yield NOTHING_LEARNED

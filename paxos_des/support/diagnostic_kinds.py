@@ -129,3 +129,5 @@ KINDS: Mapping[str, Kind] = {
         category=InputWarning,
     ),
 }  # fmt: skip
+QUIET_KINDS = ("slow-start", "no-contact", "nothing-learned")
+"""A protocol may be meant to show these, so a function records them without a Python warning."""

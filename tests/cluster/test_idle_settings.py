@@ -295,7 +295,7 @@ def test_run_prints_one_line_and_keeps_its_exit_code():
 
     assert (code, errors) == (
         0,
-        "paxos-des: batch_wait has no effect: it needs a batch_size above 1\n",
+        "paxos-des: batch_wait has no effect: it needs a batch_size above 1 [idle-setting]\n",
     )
 
 

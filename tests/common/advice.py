@@ -12,6 +12,8 @@ from functools import cached_property
 
 from shell import in_process
 
+from paxos_des.support.diagnostic_kinds import KINDS
+
 _CITIES = '{"*"="Dallas","*-1"="Tokyo","*-2"="Frankfurt"}'
 _PHRASES: dict[str, dict[str, object]] = {
     "two leaders": {"leaders": 2},
@@ -74,7 +76,8 @@ class Command:
 
     @cached_property
     def _said(self) -> tuple[int, str, str]:
-        return in_process(*self.arguments)
+        code, *texts = in_process(*self.arguments)
+        return code, *(re.sub(rf"(?m) \[({'|'.join(KINDS)})\]$", "", one) for one in texts)
 
     @property
     def code(self) -> int:
