@@ -37,11 +37,14 @@ class TrailWriter(StepWriter):
             sent = [one for one in call.sent if one.index in self._story.recorder.early]
         elif call in trail.held or not sent:
             sent = call.sent
+        updates = [one for one in self._updates(call) if self._matters(call, one)]
+        if call in trail.setters:
+            updates += [one for one in call.updates if one.path[0] in trail.variables]
         return [
             *self._inbox(call, call.taken if call in trail.quorums else ()),
             *self._conditions(call),
             *(self._held_vote(call) if call in trail.held else ()),
-            *self._changes(call, [one for one in self._updates(call) if self._matters(call, one)]),
+            *self._changes(call, updates),
             *self._outputs(call, sent),
         ]
 

@@ -24,7 +24,7 @@ from paxos_des.node.runtime.logs import log_and_index, slot_from_json
 from paxos_des.node.values.equality import value_key
 from paxos_des.report.explanation.ranking import counted_steps
 from paxos_des.report.explanation.slot_steps import SlotSteps
-from paxos_des.report.snapshots import is_same, is_variable
+from paxos_des.report.snapshots import is_same, is_variable, own_name
 from paxos_des.report.steps.handler_calls import START, HandlerCall
 from paxos_des.report.story.reader import as_value
 from paxos_des.report.story.story import Story
@@ -59,6 +59,7 @@ class VoteTrail:
         self.quorums: list[HandlerCall] = []  # the steps that end a phase
         self.senders: list[HandlerCall] = []  # the steps whose messages matter
         self.setters: list[HandlerCall] = []  # the steps whose ballots a later one reads
+        self.variables: set[str] = set()  # of processes, if the setters keep a ballot there
         self.proposing: list[HandlerCall] = []  # ends phase 1, or else proposes the later value
         made = reports_before(story, "PromiseMade", len(story.entries), story.violated_slot)
         self._promises = {story.recorder.owner(entry["index"]) for entry in made}
@@ -95,10 +96,15 @@ class VoteTrail:
             return
         last = max(reports, key=lambda call: call.number)
         self.votes = [call for call in reports if call in self._votes]
-        for place in last.code.places():
-            origin = story.origins.setter(place, last.number)
-            if origin and origin.is_exact and not is_variable(place.path[0]):
-                self.setters += [origin.call] if origin.call.kind != START else []
+        assigned: set[str] = set()
+        for line in last.code.lines():
+            for place in (read.place for read in line.reads if read.place and read.place.path):
+                name, origin = place.path[0], story.origins.setter(place, last.number)
+                is_new = is_variable(name) and own_name(name) in assigned
+                if origin and origin.is_exact and origin.call.kind != START and not is_new:
+                    self.setters.append(origin.call)
+                    self.variables.update([name] if is_variable(name) else ())
+            assigned |= line.statement.assigned
         late = [sent for sent, node in story.delayed.values() if node == last.node]
         senders = [call for call in map(story.recorder.owner, late) if call]
         self.senders = [it for it in senders if any(map(self.is_about_ballots, it.sent))][-2:]

@@ -12,7 +12,7 @@ from report.shrunk_runs import buggy_keys, shrunk_run
 from shell import in_process
 from sizes import sized
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
 
 STARTER = {"nodes": {"acceptor": 3, "leader": 3}, "clients": 2, "requests": 4, "fsync": "0us"}
 STALL = {
@@ -97,6 +97,35 @@ def test_a_reused_ballot_shows_its_lines_and_the_old_responses_without_a_hint():
         ("Promise", "66"), ("Promise", "67"), ("Accepted", "68"),
     ]  # fmt: skip
     assert "Hint" not in str(told)
+
+
+class KeepsPromiseInProcess(Node):
+    def run(self):
+        promised = 0
+        while True:
+            _, ballot = yield self.receive(int)
+            if ballot >= promised:
+                promised = ballot
+                self.emit(PromiseMade(ballot) if ballot > 1 else VoteCast(0, ballot, "x"))
+
+
+class Asks(Node):
+    def run(self):
+        for ballot in (2, 1):
+            self.send("acceptor-0", ballot)
+            yield self.sleep(0.1)
+
+
+def test_a_restart_shows_the_promise_that_it_erases_from_a_local_variable():
+    scenario = Scenario(
+        protocol={"acceptor": KeepsPromiseInProcess, "leader": Asks}, requests=0,
+        nodes={"acceptor": 1, "leader": 1}, stop_when="horizon", horizon="1s",
+        faults=[{"at": "50ms", "crash": "acceptor-0", "duration": "1ms"}],
+    )  # fmt: skip
+    text = simulate(scenario, schedule=()).explain()
+
+    restart = re.search(r"#(\d+) .* restarts\n +run's promised: 2 → 0", text)[1]
+    assert f"promised = 0 (last changed in #{restart})" in text
 
 
 class Ignores(Node):
