@@ -215,12 +215,12 @@ def test_a_fault_before_the_first_election_says_whom_it_hit(shapes, at, is_early
 def test_a_run_names_the_nodes_that_it_has_waited_for(shapes):
     run, said = warned(simulate, "duel", protocol=shapes["starter"])
     advised, said_then = warned(simulate, "duel", protocol=shapes["starter"], stop_when="answered")
-    _, said_if_stuck = warned(simulate, "duel", protocol=shapes["starter"], failed_acceptors=2)
+    _, said_if_busy = warned(simulate, "2009", protocol=shapes["starter"], horizon="300ms")
 
     followers = [name for name, history in run.leader_histories.items() if not history]
     assert f"waiting for acceptor-*, {' and '.join(followers)} to learn" in said
     assert (run.finished, advised.finished) == (False, True)
-    assert "waiting" not in said_then + said_if_stuck
+    assert "waiting" not in said_then + said_if_busy
 
 
 @pytest.mark.parametrize(("failed", "words"), [(0, "to learn every value"), (2, "2 responses")])
