@@ -12,7 +12,7 @@ from paxos_des import with_deliveries
 
 _UNITS_US = {"µs": 1, "ms": 1_000, "s": 1_000_000}
 _TIME = r"([\d.]+) (µs|ms|s)"
-_HEADING = re.compile(rf"#(\d+) +{_TIME}  (\S+) (?:← (\S+)  (\w*)|timer (.*?) fires)?")
+_HEADING = re.compile(rf"#(\d+) +{_TIME}  (\S+) (?:← (\S+)  (?:the )?(\w*)|timer (.*?) fires)?")
 _PLACE = r"  \(\w+\.py:(\d+)"
 
 
