@@ -59,9 +59,7 @@ def show_progress() -> None:
         if runner.interesting_test_cases:
             show_shrinking()
         else:
-            is_new = hasattr(runner, "valid_test_cases")  # Hypothesis has renamed it
-            done = runner.valid_test_cases if is_new else runner.valid_examples
-            show_examples(done, runner.settings.max_examples)
+            show_examples(runner.valid_test_cases, runner.settings.max_examples)
 
 
 def at_end_of_example(function: Callable[[], object]) -> bool:

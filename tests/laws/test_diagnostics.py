@@ -1,6 +1,7 @@
 """Every tool gives the same warnings, and lets the user silence them or fail on them."""
 
 import json
+import os
 import sys
 import warnings
 from pathlib import Path
@@ -179,7 +180,9 @@ def test_several_scenarios_count_with_their_strict_verdicts():
 def many_mistakes():
     kinds = "lost-write", "dropped-call", "idle-setting", "never-ran"
     body = "".join(MISTAKES[kind].body for kind in kinds)
-    return Mistake(body, keys=MISTAKES["idle-setting"].keys).write()
+    keys = Mistake(body, keys=MISTAKES["idle-setting"].keys).write()
+    os.utime(keys["protocol"], (1, 1))  # a file that is newer than the process never resumes
+    return keys
 
 
 MANY = {"lost-write", "dropped-call", "idle-setting"}
@@ -202,7 +205,8 @@ def test_the_diagnostics_of_a_sweep_do_not_depend_on_workers_or_resuming():
     assert kinds_of(alone) == MANY
     assert by_sweep(keys | {"jobs": 2}, vary) == alone
     by_sweep(keys | {"out": "out"}, {"retry_jitter": [0.1]})
-    assert by_sweep(keys | {"out": "out"}, vary) == by_sweep(keys | {"out": "out"}, vary) == alone
+    assert by_sweep(keys | {"out": "out"}, vary) == alone
+    assert by_sweep(keys | {"out": "out", "on_progress": pytest.fail}, vary) == alone  # no new run
 
     earlier = sorted(Path("out/earlier").iterdir())
     rest = by_sweep(keys | {"out": "out", "ignore": "lost-write"}, vary)
@@ -215,13 +219,11 @@ def test_the_diagnostics_of_a_sweep_do_not_depend_on_workers_or_resuming():
     )
 
 
-@pytest.mark.parametrize("is_named", [False, True])
-def test_workers_do_not_hide_a_global_environment(is_named):
-    mistake = MISTAKES["unrun-environment"]
-    if is_named:
-        mistake = Mistake(on_start("env.timeout(0)"), top="env = simpy.Environment()")
-    found = by_sweep(mistake.write() | {"jobs": 2}, {"retry_jitter": [0.1, 0.5]})
-    assert kinds_of(found) == {"unrun-environment"}
+def test_a_global_environment_is_found_whether_a_node_or_the_module_uses_it():
+    keys, vary = MISTAKES["unrun-environment"].write(), {"retry_jitter": [0.1, 0.5]}
+    assert by_sweep(keys | {"jobs": 2}, vary) == by_sweep(keys, vary) != []
+    keys = Mistake(on_start("env.timeout(0)"), top="env = simpy.Environment()").write("named.py")
+    assert kinds_of(TOOLS["run"](keys)) == {"unrun-environment"}
 
 
 @pytest.mark.parametrize("action", ["always", "error"])
