@@ -13,10 +13,7 @@ from typing import Any
 from paxos_des.cli.options import STANDARD_OUTPUT
 from paxos_des.cli.verbosity import is_verbose, verbosity
 from paxos_des.errors import InputError, describe_input, mismatch, printable
-from paxos_des.support.diagnostics import (
-    Policy,
-    current_reporter,
-)
+from paxos_des.support.diagnostics import Policy, current_reporter
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 _PRINTABLE = ("trace", "html", "svg", "csv")

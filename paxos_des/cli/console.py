@@ -26,9 +26,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cli.options import STANDARD_OUTPUT, wrap_command
 from paxos_des.errors import printable
 from paxos_des.report.layout import wrap_line
-from paxos_des.support.diagnostics import (
-    current_reporter,
-)
+from paxos_des.support.diagnostics import current_reporter
 from paxos_des.support.shell_words import is_windows
 
 if TYPE_CHECKING:

@@ -20,9 +20,7 @@ from paxos_des.search.exploring import explore as search
 from paxos_des.search.failures.free_files import save_in_free_file
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.shrinking.shrink import shrink, signature
-from paxos_des.support.diagnostics import (
-    current_reporter,
-)
+from paxos_des.support.diagnostics import current_reporter
 
 TELL_EVERY_S = 5
 SHRINK_RUNS = 2_000

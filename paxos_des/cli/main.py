@@ -23,9 +23,7 @@ from paxos_des.cli.commands import PROGRAM, usage_message
 from paxos_des.cli.stopwatch import WAITED
 from paxos_des.errors import InputError, NotSimulatedError, from_outside, printable
 from paxos_des.support.diagnostic_kinds import InputWarning
-from paxos_des.support.diagnostics import (
-    reporting,
-)
+from paxos_des.support.diagnostics import reporting
 from paxos_des.support.first_release import compat
 from paxos_des.support.shell_words import is_windows
 

@@ -1,6 +1,5 @@
 """The arguments with which `run` repeats a run of a sweep, as close as possible to the user's."""
 
-import warnings
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
@@ -12,6 +11,7 @@ from paxos_des.scenario.protocol_change import SWEPT_PRESET, implied_counts
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.unserved_clients import keys_that_decline
 from paxos_des.search.failures.shell_commands import scenario_words, setting_text
+from paxos_des.support.diagnostics import reporting
 
 _ATTEMPTS = 3
 """Setting a key can change others, such as the workload of a preset, which are then set too."""
@@ -39,7 +39,7 @@ def repeat_words(scenario: Scenario, written: Written | None) -> list[str]:
     if written is not None:
         protocol = {key: one for key, one in written.keys.items() if key == "protocol"}
         for attempt in (written, Written(written.start, protocol)):
-            with suppress(InputError), warnings.catch_warnings(action="ignore"):
+            with suppress(InputError), reporting(is_silent=True):
                 if words := _completed(attempt, scenario):
                     return words
     return scenario_words(scenario)

@@ -18,11 +18,7 @@ from paxos_des.errors import InputError, mismatch, printable
 from paxos_des.scenario.scenario import names_file
 from paxos_des.search.failures.lookup import only_failure
 from paxos_des.support.child_processes import process_pool
-from paxos_des.support.diagnostics import (
-    Diagnostic,
-    Policy,
-    current_reporter,
-)
+from paxos_des.support.diagnostics import Diagnostic, Policy, current_reporter
 from paxos_des.support.file_kinds import JUDGED, files_in
 
 _WORST_FIRST = ("refused", "violated", "unknown", "ok")

@@ -44,7 +44,7 @@ def before_runs(scenario: Scenario, checks: Collection[str] = CHECKS) -> Iterato
 
 def warn_before_runs(scenario: Scenario, checks: Collection[str] = CHECKS) -> None:
     for sentence in foreign_code_in(scenario.protocol) if scenario.has_user_code else ():
-        warn(Diagnostic("foreign-code", "", sentence))
+        warn(Diagnostic("foreign-code", "imports", sentence))
     for diagnostic in before_runs(scenario, checks):
         warn(diagnostic)
 
@@ -56,7 +56,7 @@ def after_run(cluster: Cluster, suite: Suite, *, has_own_nodes: bool) -> Iterato
     if not cluster.protocol.kinds:
         return
     if (why := why_no_contact(cluster)) or len(cluster.roster.names) == 1:
-        yield Diagnostic("no-contact", "", why or "")
+        yield Diagnostic("no-contact", "nodes", why or "")
     if cluster.roster.first_learned_us is None:
         verdicts = suite.verdicts
         judged = [name for name, one in verdicts.items() if one == "ok" and name not in SAY_NOTHING]
@@ -68,7 +68,7 @@ def after_run(cluster: Cluster, suite: Suite, *, has_own_nodes: bool) -> Iterato
 
 def slow_start(start: Start | None, scenario: Scenario) -> list[Diagnostic]:
     why = why_idle(start, scenario)
-    return [Diagnostic("slow-start", "", why)] if why else []
+    return [Diagnostic("slow-start", "timers", why)] if why else []
 
 
 def unreached_marks(scenario: Scenario, reached: Collection[str]) -> Iterator[Diagnostic]:

@@ -13,9 +13,7 @@ from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.code_caches import code_cache
-from paxos_des.support.diagnostics import (
-    Diagnostic,
-)
+from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.support.reachable_code import code_of
 
 

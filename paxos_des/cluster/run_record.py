@@ -19,9 +19,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.events import CONTINUES, STOPS, ErrorEvent
 from paxos_des.sim.trace import Recording, Trace
-from paxos_des.support.diagnostics import (
-    Diagnostic,
-)
+from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.support.own_errors import own_error
 
 

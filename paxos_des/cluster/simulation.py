@@ -45,9 +45,7 @@ from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
-from paxos_des.support.diagnostics import (
-    Diagnostic,
-)
+from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.support.own_errors import own_error
 
 _NO_CONTEXT = nullcontext()  # a short run would make five

@@ -29,7 +29,7 @@ class Diagnostic:
     """A [warning](diagnostics.md) about your protocol, scenario or measurement."""
 
     kind: str  # a name such as "dropped-call"
-    subject: str  # what it is about, such as a line, a class or a key; it may be empty
+    subject: str  # what it is about, such as a line, a class or a key
     text: str  # the message
 
     def __str__(self) -> str:

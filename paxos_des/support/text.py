@@ -10,10 +10,7 @@ from pathlib import Path
 
 from paxos_des.errors import InputError
 from paxos_des.support.diagnostic_kinds import InputWarning as InputWarning  # noqa: PLC0414 - it was defined here
-from paxos_des.support.diagnostics import (
-    Diagnostic,
-    warn,
-)
+from paxos_des.support.diagnostics import Diagnostic, warn
 
 DATA_BYTES_MAX = 2**26
 """Maximum size of a client history, and of a file with measured times."""
@@ -45,8 +42,8 @@ _WINDOWS_1252 = {
 def warn_about_input(
     message: str, kind: str = "input-assumption", category: type[Warning] = InputWarning
 ) -> None:
-    """Report a diagnostic that needs no run."""
-    warn(Diagnostic(kind, "", message), category)
+    """Report a diagnostic that needs no run. Its message starts with its subject."""
+    warn(Diagnostic(kind, message.partition(": ")[0], message), category)
 
 
 def decode_text(

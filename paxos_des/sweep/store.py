@@ -16,11 +16,7 @@ import pyarrow.parquet as pq
 
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.search.failures.free_files import write_in_free_file
-from paxos_des.support.diagnostics import (
-    Diagnostic,
-    reporting,
-    warn,
-)
+from paxos_des.support.diagnostics import Diagnostic, reporting, warn
 from paxos_des.support.files import reject_os_errors, short_path, write_bytes
 from paxos_des.sweep.client_downtime import (
     UNOBSERVED,

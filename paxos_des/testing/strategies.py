@@ -33,10 +33,7 @@ from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.shell_commands import file_command
 from paxos_des.search.shrinking.pass_order import READABLE
 from paxos_des.sim.choices import Choice
-from paxos_des.support.diagnostics import (
-    Policy,
-    reporting,
-)
+from paxos_des.support.diagnostics import Policy, reporting
 from paxos_des.support.first_release import compat
 from paxos_des.support.garbage import few_collections
 from paxos_des.testing.assertions import (

@@ -222,7 +222,9 @@ def test_the_diagnostics_of_a_sweep_do_not_depend_on_workers_or_resuming():
 def test_a_global_environment_is_found_whether_a_node_or_the_module_uses_it():
     keys, vary = MISTAKES["unrun-environment"].write(), {"retry_jitter": [0.1, 0.5]}
     assert by_sweep(keys | {"jobs": 2}, vary) == by_sweep(keys, vary) != []
-    keys = Mistake(on_start("self.wait = env.timeout(0)"), top="env = simpy.Environment()").write("named.py")
+    keys = Mistake(on_start("self.wait = env.timeout(0)"), top="env = simpy.Environment()").write(
+        "named.py"
+    )
     assert kinds_of(TOOLS["run"](keys)) == {"unrun-environment"}
 
 
