@@ -128,6 +128,32 @@ def test_a_restart_shows_the_promise_that_it_erases_from_a_local_variable():
     assert f"promised = 0 (last changed in #{restart})" in text
 
 
+class StartsAgain(Node):
+    """node-0 forgets the first response, and then counts the other two."""
+
+    def on_start(self):
+        self.heard = {self.name}
+        self.set_timer("go", {"node-0": 0.015}.get(self.name, int(self.name[-1]) / 100))
+
+    def on_timer(self, _):
+        self.heard = {self.name}
+        if self.name != "node-0":
+            self.send("node-0", "vote")
+
+    def on_message(self, sender, _):
+        self.heard.add(sender)
+        if len(self.heard) > 2:
+            self.learned(0, "one")
+            self.learned(0, "two")
+
+
+def test_a_tally_names_only_the_messages_that_it_still_has():
+    keys = {"nodes": 4, "requests": 0, "stop_when": "horizon", "horizon": "1s", "delay": "1ms"}
+    text = simulate(Scenario(protocol=StartsAgain, **keys)).explain()
+
+    assert re.findall(r"by the \w+ from (node-\d)", text) == ["node-2"]
+
+
 class Ignores(Node):
     def on_start(self):
         self.seen = set()
