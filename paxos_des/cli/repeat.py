@@ -68,7 +68,7 @@ def _stated_size(start: str, scenario: Scenario) -> list[str]:
     """Return the setting without which `run` would advise the node counts of the default preset."""
     if start != SWEPT_PRESET or not implied_counts(Scenario.named(start), scenario):
         return []
-    if group := counted_group(scenario.groups, "acceptors"):
+    if len(scenario.groups) > 1 and (group := counted_group(scenario.groups, "acceptors")):
         return [setting_text("acceptors", len(scenario.groups[group]))]
     return [setting_text("nodes", scenario.to_dict()["nodes"])]
 

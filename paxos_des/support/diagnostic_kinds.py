@@ -113,7 +113,7 @@ KINDS: Mapping[str, Kind] = {
         "A module-level counter makes a sweep's runs irreproducible, or hosted nodes share state.",
         "Keep state in the node.",
         skipped_by=dict.fromkeys(
-            ("run", "fuzz", "hypothesis", "explore"), "irreproducibility is part of their result"
+            ("run", "fuzz", "hypothesis", "explore"), "it is a verdict, if they notice it"
         ),
     ),
     "biased-measurement": Kind(

@@ -20,7 +20,7 @@ from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.support.diagnostic_kinds import ANY, KINDS, UntestedWarning
 
 _Verdict = Literal["ok", "violated", "unknown", "not checked"]
-_WRAPPERS = ("contextlib", "functools", "hypothesis")
+_WRAPPERS = ("contextlib", "functools")
 """They call our functions for the user, so a warning should not point at them."""
 
 
@@ -109,12 +109,13 @@ class Policy(NamedTuple):
 
 
 def _kinds_in(argument: str, given: object) -> set[str]:
-    names = [given] if isinstance(given, str) or not isinstance(given, Iterable) else list(given)
+    listed = [given] if isinstance(given, str) or not isinstance(given, Iterable) else list(given)
+    names = [name for one in listed for name in str(one).split(",")]
     for name in names:
         if name not in (*KINDS, "all"):
-            hint = did_you_mean(str(name), KINDS) or f"; the kinds are {', '.join(KINDS)}"
+            hint = did_you_mean(name, KINDS) or f"; the kinds are {', '.join(KINDS)}"
             raise InputError(mismatch(argument, "a kind of warning", describe_input(name), hint))
-    return set(map(str, names))
+    return set(names)
 
 
 SESSION_POLICIES = [Policy()]
@@ -203,13 +204,17 @@ def _warning(text: str, of: Diagnostic | None, category: type[Warning] | None = 
 
 
 def _level_of_user() -> int:
-    """Return the `stacklevel` with which the caller's warning points at the user's line."""
+    """Return the `stacklevel` with which the caller's warning points at the user's line. If
+    Hypothesis has called us there is none, so it points at the line that reports the diagnostic.
+    """
     level = 1
     for frame, _ in walk_stack(sys._getframe(1)):
         if "importlib._bootstrap" in frame.f_code.co_filename:  # `warn` skips these frames
             continue
         module = str(frame.f_globals.get("__name__"))
-        if not is_of_package(module) and module.partition(".")[0] not in _WRAPPERS:
+        if module.startswith("hypothesis."):
+            return 2
+        if not is_of_package(module) and module not in _WRAPPERS:
             break
         level += 1
     return level

@@ -16,6 +16,8 @@ from paxos_des.support.first_release import compat
 from paxos_des.testing.progress_line import add_progress_line
 
 if TYPE_CHECKING:
+    from warnings import WarningMessage
+
     import pytest
 
 FOLDER = "PAXOS_DES_FAILURES"
@@ -51,6 +53,7 @@ def pytest_configure(config: "pytest.Config") -> None:
     _CONFIGS.append(config)
     config.add_cleanup(lambda: _CONFIGS.remove(config))
     _set_policy(config)
+    config.pluginmanager.register(_KindsOfWarnings())
     if profile := config.getoption("--paxos-profile") or os.environ.get("PAXOS_DES_PROFILE"):
         compat("old_pytest").use_profile(config, profile)
     if config.getoption("--paxos-replay"):
@@ -72,8 +75,26 @@ def _set_policy(config: "pytest.Config") -> None:
         try:
             SESSION_POLICIES.append(Policy.of(ignore, error, strict=strict))
         except InputError as problem:
-            raise sys.modules["pytest"].UsageError(str(problem)) from None
+            message = f"--paxos-ignore or --paxos-error: {problem}"
+            raise sys.modules["pytest"].UsageError(message) from None
         config.add_cleanup(lambda: SESSION_POLICIES.__delitem__(-1))
+
+
+class _KindsOfWarnings:
+    """Names the kinds of a session's warnings, because their texts don't."""
+
+    def __init__(self) -> None:
+        self._kinds: set[str] = set()
+
+    def pytest_warning_recorded(self, warning_message: "WarningMessage") -> None:
+        message = warning_message.message
+        if type(message).__module__.startswith("paxos_des.") and hasattr(message, "diagnostic"):
+            self._kinds.add(message.diagnostic.kind)
+
+    def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:
+        if self._kinds:
+            kinds = ", ".join(sorted(self._kinds))
+            terminalreporter.write_line(f"Kinds for --paxos-ignore and --paxos-error: {kinds}")
 
 
 def pytest_collectstart(collector: "pytest.Collector") -> None:

@@ -155,7 +155,7 @@ class ClusterMachine(RuleBasedStateMachine):
         current_tally().add(
             self.cluster.scenario, verdicts, reached, has_learned=has_learned,
             diagnostics=after_run(self.cluster.cluster, self.cluster._suite, has_own_nodes=False),
-            reasons=self.cluster._suite.reasons(verdicts),
+            checks=self.selected_checks, reasons=self.cluster._suite.reasons(verdicts),
         )  # fmt: skip
         given = self.scenario.given_keys - {"params"}  # reads of these are not watched
         watch = SettingsWatch(self.cluster.scenario.with_given_keys(given))

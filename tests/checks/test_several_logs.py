@@ -208,8 +208,7 @@ def test_the_output_and_the_page_name_each_log(tmp_path):
 
 def test_hypothesis_knows_that_logs_were_compared():
     def check(function):
-        strategy = runs(two(Apart), ignore=["no-contact"])
-        settings(max_examples=2, database=None)(given(strategy)(function))()
+        settings(max_examples=2, database=None)(given(runs(two(Apart)))(function))()
 
     with warnings.catch_warnings():
         warnings.simplefilter("error", UntestedWarning)

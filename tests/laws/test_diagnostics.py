@@ -5,6 +5,7 @@ import os
 import sys
 import warnings
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from hypothesis import Phase, given, settings
@@ -13,7 +14,7 @@ from planted_mistakes import MISTAKES, Mistake, on_start
 from projects import project, write  # noqa: F401 - a fixture
 from shell import assert_refuses, in_process
 
-from paxos_des import Diagnostic, InputError, LostWriteWarning, Scenario, simulate
+from paxos_des import Diagnostic, InputError, LostWriteWarning, Scenario, Simulation, simulate
 from paxos_des.search import explore, fuzz
 from paxos_des.support.diagnostic_kinds import KINDS
 from paxos_des.support.diagnostics import Collector, Policy
@@ -25,9 +26,13 @@ pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 FEW = settings(max_examples=2, derandomize=True, database=None, phases=[Phase.generate])
 
 
-def by_hypothesis(keys):
+def is_safe(run):
+    assert_safe(run)
+
+
+def by_hypothesis(keys, assertion=is_safe):
     with warnings.catch_warnings(record=True, action="always") as said:
-        FEW(given(runs("own", **keys))(lambda run: None))()  # noqa: ARG005 - it needs that name
+        FEW(given(runs("own", **keys))(assertion))()
     return [one.message.diagnostic for one in said if hasattr(one.message, "diagnostic")]
 
 
@@ -86,6 +91,8 @@ def test_each_tool_reports_each_kind_unless_the_table_says_why_not(kind, tool):
         found = by_sweep(keys, {"failed_nodes": [0, 3]})
     elif (kind, tool) == ("weak-scope", "hypothesis"):
         found = by_hypothesis(keys | {"checks": ["linearizability"]})
+    elif kind == "ignored-result":
+        found = by_hypothesis(keys, lambda _: None)
     else:
         found = TOOLS[tool](keys)
     assert kind in kinds_of(found)
@@ -166,6 +173,42 @@ def test_explore_lists_a_handler_that_never_ran():
     assert [one for one in found.scope.not_covered if "never ran" in one] == [
         "Member.on_heartbeat, which never ran"
     ]
+
+
+def test_the_extra_run_of_explore_is_short_however_busy_the_nodes_are():
+    body = on_start("self.set_timer('tick', 0.0001)")
+    body += "def on_timer(self, name):\n    self.set_timer('tick', 0.0001)"
+    keys, finish, events = Mistake(body).write(), Simulation.finish, []
+    with patch.object(
+        Simulation, "finish", lambda it: (events.append(it.env.executed_calls), finish(it))
+    ):
+        explore("own", **keys)
+    assert 1_000 < max(events) < 25_000  # the horizon has room for 60,000
+
+
+TWO_BASES = """
+def first(nodes): pass
+def second(nodes): pass
+class A(Node): invariants = [first]
+class B(Node): invariants = [second]
+"""
+
+
+@pytest.mark.parametrize("tool", TOOLS)
+def test_strict_mode_does_not_insist_on_a_hidden_check_if_checks_are_selected(tool):
+    keys = Mistake(top=TWO_BASES).write() | {"strict": True, "protocol": "member.py:Member"}
+    write(
+        "member.py", Path("member.py").read_text().replace("(Sequencer, Node", "(Sequencer, A, B")
+    )
+    assert kinds_of(TOOLS[tool](keys | {"checks": ["agreement"]})) == {"unused-member"}
+    with pytest.raises(UntestedWarning, match=r"is not checked.*\[never-ran\]"):
+        TOOLS[tool](keys)
+
+
+def test_a_plain_sweep_of_a_correct_protocol_has_no_hidden_warning():
+    options = "--set", "requests=5", "--quick", "--jobs", "1", "--error", "all", "--json"
+    code, printed, _ = in_process("sweep", "--protocol", Mistake().write()["protocol"], *options)
+    assert (code, json.loads(printed)["diagnostics"]) == (0, [])
 
 
 def test_several_scenarios_count_with_their_strict_verdicts():
@@ -258,6 +301,8 @@ def test_pytest_silences_a_kind_or_fails_on_it(pytester):
 
     assert outcomes("--paxos-strict") == {"passed": 1, "failed": 1, "warnings": 2}
     assert outcomes("--paxos-error", "all", "--paxos-ignore", "ignored-attribute")["passed"] == 1
+    assert outcomes("--paxos-ignore", "dropped-call,ignored-attribute") == {"passed": 2}
+    pytester.runpytest("-W", "always").stdout.fnmatch_lines(["*: dropped-call, ignored-attribute"])
     assert outcomes("--paxos-ignore", "all") == {"passed": 2}
     assert pytester.runpytest("--paxos-error", "typo").ret == pytest.ExitCode.USAGE_ERROR
 

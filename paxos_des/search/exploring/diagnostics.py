@@ -2,18 +2,24 @@
 supplies those about their code.
 """
 
+from collections.abc import Iterator
+
 from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
-from paxos_des.cluster.run import simulate
+from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.exploring.scope import Scope
+from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.trace import Trace
 from paxos_des.support.diagnostic_kinds import ALL, KINDS
 from paxos_des.support.diagnostics import Collector, Diagnostic
 
-HORIZON_MAX_US = 20_000_000
-"""That of the default scenario."""
+EVENTS_MAX = 10_000
+"""Ends a run that would take longer than many searches."""
+FIRST_LOOK_US = 10_000
+"""When its events are first counted. They are counted again whenever the time has doubled."""
 
 
 def watch_of_params(scenario: Scenario) -> SettingsWatch:
@@ -25,13 +31,26 @@ def watch_of_params(scenario: Scenario) -> SettingsWatch:
 
 def of_ordinary_run(wanted: Scenario, scope: Scope, watch: SettingsWatch) -> list[Diagnostic]:
     """Simulate the scope once. Do so after its search, which this run could otherwise affect."""
-    collector, horizon_us = Collector("explore"), min(wanted.horizon_us, HORIZON_MAX_US)
     try:
+        scenario = scope.scenario.replace(stop_when=wanted.stop_when)
         with watch.watching(), watching_calls("all"), quiet_nodes():
-            scenario = scope.scenario.replace(stop_when=wanted.stop_when, horizon_us=horizon_us)
-            run = simulate(scenario, record="nothing", checks=("no-exceptions",))
+            simulation = Simulation(
+                scenario, ChoiceSource(0, ()), Trace("nothing"), ["no-exceptions"]
+            )
+            with simulation:
+                simulation.start()
+                simulation.advance_through(_times_us(simulation))
+                simulation.finish()
     except InputError:
         return []
+    collector = Collector("explore")
     # What holds only if all schedules show it is for the search to tell.
-    collector.add_run(one for one in run._node_diagnostics if KINDS[one.kind].runs < ALL)
+    collector.add_run(one for one in simulation.diagnostics if KINDS[one.kind].runs < ALL)
     return [*IdleSettings([watch]).diagnostics(), *collector.holding()]
+
+
+def _times_us(simulation: Simulation) -> Iterator[int]:
+    until_us, horizon_us = 0, simulation.scenario.horizon_us
+    while until_us < horizon_us and simulation.env.executed_calls < EVENTS_MAX:
+        until_us = min(horizon_us, max(FIRST_LOOK_US, 2 * until_us))
+        yield until_us
