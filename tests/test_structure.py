@@ -18,6 +18,7 @@ PACKAGE = Path(paxos_des.__file__).parent
 MODULES = sorted(PACKAGE.rglob("*.py"))
 
 SAME_SUBJECT = {
+    "diagnostics": "the record, its detectors, and what a tool adds to them",
     **dict.fromkeys(
         (
             "coverage",

@@ -41,7 +41,7 @@ def diagnostics_of(
     yield from idle.diagnostics()
     yield from _of_runs(points, notes)
     yield from never_ran(unused)
-    yield from cautions.unreached_marks(points, table)
+    yield from cautions.missed_marks(points, table)
     for text in cautions.missed_primaries(points, idle.watches, idle.told):
         yield Diagnostic("idle-setting", "faults", text)
     for subject, texts in (

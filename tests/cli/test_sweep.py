@@ -34,7 +34,7 @@ def test_it_prints_a_line_for_each_point_and_draws_them(tmp_path: Path) -> None:
     assert (code, complaint) == (0, "")
     left_out, titles, *rows = printed.splitlines()
     reason = "(failed_acceptors: expected 0 to 1, got 2)"
-    assert left_out.endswith(f"acceptors=1, failed_acceptors=2 {reason}")
+    assert left_out.endswith(f"acceptors=1, failed_acceptors=2 {reason} [weak-scope]")
     assert titles.split("  ")[0] == "acceptors"
     assert [re.split(" {2,}", row)[:4] for row in rows[:5]] == [
         ["1", "0", "2", "100.0%"],

@@ -65,13 +65,13 @@ def story_for_steps(run: Run, watched: range, detailed: Collection[int]) -> Stor
 
 def add_details(run: Run, calls: Collection[HandlerCall]) -> bool:
     """Give some watched steps the values of their lines. Return whether the run has repeated."""
-    details = details_of(run, calls)
+    details = traced_calls(run, calls)
     for call, again in (details or {}).items():
         call.take_code_of(again)
     return details is not None
 
 
-def details_of(run: Run, calls: Collection[HandlerCall]) -> dict[HandlerCall, HandlerCall] | None:
+def traced_calls(run: Run, calls: Collection[HandlerCall]) -> dict[HandlerCall, HandlerCall] | None:
     """Repeat a run, and return some of its watched steps in detail; None if the run differs."""
     numbers = {call.number for call in calls if call.is_watched}
     attention = replace(_attention_to_code(run), detailed=numbers, last=max(numbers, default=0))
