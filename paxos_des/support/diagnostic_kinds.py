@@ -33,7 +33,8 @@ class Kind(NamedTuple):
 
 _NO_CLOCK = {"explore": "it has no clock"}
 _NO_RESPONSES = {"explore": "it does not check responses"}
-_NO_COVERAGE = {"run": "one run proves little", "explore": "it lists these under `not covered`"}
+_ONE_RUN = {"run": "one run proves little"}
+_NO_COVERAGE = _ONE_RUN | {"explore": "it lists these under `not covered`"}
 
 KINDS: Mapping[str, Kind] = {
     "lost-write": Kind(
@@ -84,7 +85,8 @@ KINDS: Mapping[str, Kind] = {
     ),
     "slow-start": Kind(
         "The protocol is idle until the faults have ended.",
-        "Set `time_unit`, or make the faults last longer.", NEARLY_ALL, skipped_by=_NO_CLOCK,
+        "Set `time_unit`, or make the faults last longer.", NEARLY_ALL,
+        skipped_by=_ONE_RUN | _NO_CLOCK,
     ),
     "no-contact": Kind("No node reaches another.", "Check that nodes send, and to whom.", ALL),
     "nothing-learned": Kind(
