@@ -5,6 +5,13 @@ calling node, so the real ones keep their state. The node is found on the call s
 threads and for nested or interleaved simulations, and costs nothing until a node draws a number.
 
 Each invariant and `eventually` function also has its own generators, so it cannot change the run.
+They start from the same state in every run.
+
+SciPy draws from NumPy's global generator directly, as does a NumPy function that you put in a
+`partial`, container or default argument at import time. These follow the run's seed only after a
+node calls `np.random.seed(self.random.getrandbits(32))`. Seeding makes invariants much slower,
+because the generator's state is restored after each call, so prefer to pass SciPy a `default_rng()`
+that the node has created.
 """
 
 # ruff: noqa: ANN401, S311 - they stand for any function, and have to be reproducible

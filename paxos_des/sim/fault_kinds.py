@@ -2,6 +2,23 @@
 
 `scenario.faults` parses faults by these rules, `describe` puts them in words, and
 `cluster.faults.fault_injector` applies them.
+
+To add a fault:
+
+1. Add the kind to `FaultKind` and a `Rule` to `RULES`. The parser, description and reference are
+   derived from the rule. Add any new option as a field of `Fault` in `scenario/faults.py`.
+2. Apply the fault in `cluster/faults/fault_injector.py`: in `_set` if it has a duration, or `_harm`
+   if it is instantaneous. That module's docstring lists the extra steps for a link fault.
+3. Users get a warning if a fault changes nothing, such as a cut of an unused link. Count the events
+   that your fault affects in `Effects._count` (`cluster/faults/effects.py`), and write its warning
+   in `cluster/idle_settings/idle_faults.py`.
+4. To let the nemesis inject the fault on request, add it to `ListedKind` in
+   `scenario/nemesis_config.py`, and generate its options in `cluster/faults/nemesis.py`. Leave
+   `DrawnKind` alone, or existing runs with `kinds = "all"` would change.
+5. Rank it for the shrinker in `_FAULT_KINDS` in `search/shrinking/choice_passes.py`.
+6. Describe its start and end events in `sim/fault_events.py`, and add an example to `SAID` in
+   `tests/scenario/test_fault_language.py`.
+7. If it has a duration, give it a timeline band in `report/run_overview.py`.
 """
 
 from typing import Literal, NamedTuple, get_args

@@ -61,7 +61,7 @@ KINDS: Mapping[str, Kind] = {
     "never-ran": Kind(
         "A check or handler (`run`, `on_*`, `handle*` or an overridden Paxos method) never runs.",
         "Correct its name, or enable the faults that it needs.", ALL, "unknown",
-        _NO_COVERAGE | {"sweep": "few faults occur, so it watches only Paxos variants"},
+        _NO_COVERAGE | {"sweep": "it injects few faults, so it checks only Paxos variants"},
     ),
     "unused-member": Kind("A class declares `invariant`, not `invariants`.", "Rename it."),
     "unreached-mark": Kind(
@@ -76,8 +76,8 @@ KINDS: Mapping[str, Kind] = {
         "A node creates its own `simpy.Environment`.", "Use `self.env`.", COMMON,
     ),
     "starved-process": Kind(
-        "`on_message` takes the messages that a process waits for.",
-        "Use one or the other.", COMMON,
+        "`on_message` consumes the messages that a process is waiting for.",
+        "Handle each message type in one place.", COMMON,
     ),
     "long-timer": Kind(
         "`sleep(150)` outlasts the horizon.", "Give times in seconds.", COMMON,
@@ -88,7 +88,7 @@ KINDS: Mapping[str, Kind] = {
         "Set `time_unit`, or make the faults last longer.", NEARLY_ALL,
         skipped_by=_ONE_RUN | _NO_CLOCK,
     ),
-    "no-contact": Kind("No node reaches another.", "Check that nodes send, and to whom.", ALL),
+    "no-contact": Kind("No node ever reaches another.", "Check that nodes send, and to whom.", ALL),
     "nothing-learned": Kind(
         "Nodes vote, or nothing else is checked, but `agreement` has no values to compare.",
         "Call `self.learned`.", ALL,
@@ -98,36 +98,36 @@ KINDS: Mapping[str, Kind] = {
         "Correct or remove it.", ALL,
     ),
     "stalling-setting": Kind(
-        "The built-in Paxos has a lease too short to serve reads.", "Set the key that it names.",
-        skipped_by=dict.fromkeys(("fuzz", "hypothesis", "explore"), "searches cause stalls"),
+        "The built-in Paxos has a lease too short to serve reads.", "Set the suggested key.",
+        skipped_by=dict.fromkeys(("fuzz", "hypothesis", "explore"), "searches provoke stalls"),
     ),
     "weak-scope": Kind(
         "No two values compete for a slot, or a combination of keys is impossible.",
-        "Widen the scope, as it advises.",
+        "Widen the scope as suggested.",
         skipped_by={"run": "it has no scope", "fuzz": "it lists these under `not tried`"},
     ),
     "ignored-result": Kind(
         "A test passes although a check is violated, or reads an incomplete history.",
         "Assert on `run.verdict`.",
-        skipped_by=dict.fromkeys(("run", "fuzz", "sweep", "explore"), "it concerns only tests"),
+        skipped_by=dict.fromkeys(("run", "fuzz", "sweep", "explore"), "it applies only to tests"),
     ),
     "hidden-state": Kind(
         "A module-level counter makes a sweep's runs irreproducible, or hosted nodes share state.",
         "Keep state in the node.",
         skipped_by=dict.fromkeys(
-            ("run", "fuzz", "hypothesis", "explore"), "it is a verdict, if they notice it"
+            ("run", "fuzz", "hypothesis", "explore"), "it affects the verdict instead, if noticed"
         ),
     ),
     "biased-measurement": Kind(
-        "A sweep's throughput includes the start-up.", "Set the key that it names.",
+        "A sweep's throughput includes the start-up.", "Set the suggested key.",
         skipped_by=dict.fromkeys(("run", "fuzz", "hypothesis", "explore"), "they measure nothing"),
     ),
     "input-assumption": Kind(
         "A delay file has no unit, or a built-in scenario is adjusted to fit your keys.",
-        "Say what you mean explicitly.", category=InputWarning,
+        "Set the value explicitly.", category=InputWarning,
     ),
     "usage": Kind(
-        "A name is deprecated, or an HTML report is very large.", "Follow its advice.",
+        "A name is deprecated, or an HTML report is very large.", "Follow the message's advice.",
         category=InputWarning,
     ),
 }  # fmt: skip

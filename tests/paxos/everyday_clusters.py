@@ -1,6 +1,10 @@
 """Draws clusters as users set them up, and says which of their requests take too long.
 
 All timeouts have their defaults. Faults end at `CALM_S`, or leave a quorum and a leader.
+
+At worst, a pending request waits for an election, for the new primary to run phase 1 and catch up,
+and for its client to try each leader twice. Each lost message can add a timeout. After this
+recovery, requests wait only for the network and disks.
 """
 
 from math import ceil, log

@@ -3,6 +3,13 @@
 The offset is a choice, so a run's schedule reproduces it without the seed. A `Cluster` and a
 `Failure` both replace their scenario with the shifted one, so the code behind them, including the
 shrinker, sees only fixed times.
+
+In a sweep, the default warm-up and the default horizon move by each run's offset, so all runs
+measure the same period around the fault. A `--warm-up` that you set stays fixed. So does your
+`horizon`, unless you add `horizon_jitter=on`. Without `failed_at`, measurement starts at 0 s if the
+horizon is fixed or a fault begins at 0 s. Each block of ten seeds covers the offsets evenly, so use
+a multiple of ten replications. The intervals treat these runs as independent, which makes them
+conservative.
 """
 
 from paxos_des.cluster.faults.fault_injector import NEMESIS

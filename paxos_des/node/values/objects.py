@@ -1,6 +1,10 @@
 """Reads values whose classes do not declare all their parts, without calling the user's methods.
 
 Such a value consists of attributes and, if its class extends a built-in one, of built-in content.
+
+Checks and traces see only a dataclass's fields, so learned values that differ in another attribute
+get a warning. Caches are exempt: a `cached_property`, or a private attribute that is unset, `None`
+or empty and isn't named after an `InitVar`.
 """
 
 # ruff: noqa: ANN401 - data of any protocol

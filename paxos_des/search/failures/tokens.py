@@ -6,7 +6,9 @@ violation.
 
 The compression dictionary, `px1-dictionary.json`, never changes, so old tokens stay readable.
 
-Tokens for sharing are at most 700 characters; tokens in printed commands can be longer.
+`shrink` and `--json` keep a token within 700 characters, if necessary by omitting the unshrunk
+scenario and the deadlock baseline, and then the violation's message. Tokens in printed commands can
+be longer.
 """
 
 import zlib

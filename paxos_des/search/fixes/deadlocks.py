@@ -18,6 +18,9 @@ A seed is not stuck if the nemesis is unbounded. For a protocol that may be mean
 is blamed if requests wait more often than in the failure file's baseline (Fisher's exact test, p <=
 0.05), and the seed stays stuck after all faults end. For any protocol, if the buggy code also left
 requests waiting, they must now wait far more often (p <= 0.001).
+
+The baseline is valid only for the saved scenario, so `replay` discards it if you `--set` any key
+other than `protocol`, `params` or `horizon`.
 """
 
 import time

@@ -3,6 +3,38 @@
 Paxos and its variants get `DrawnScenarios`. A user's protocol gets its preset, with the sizes that
 its classes declare, and with a share of lasting faults. Only the default strategy does this: the
 others never vary a scenario, so they search the one that `run` uses.
+
+The search never changes a key that the user has set, so some keys disable a part of it.
+
+For any protocol:
+
+- `nemesis` disables the lengthening of faults, and variation in the number of survivors.
+- `liveness_deadline` disables variation in loss rates and delays.
+
+For a custom protocol:
+
+- `nemesis`, or a node that stays down, disables permanent faults.
+- `nemesis` or `liveness_deadline` disables runs in which successive phases, such as Prepare and
+  Accept, are forced to reach different quorums.
+- `disk_faults` without a positive `torn` disables crashes between a handler's writes.
+- `duplicate = 0`, ordered links, a script or `liveness_deadline` disables the redelivery of an old
+  reply just after a new request.
+- `drop = 0`, a constant `delay`, ordered links, a script, `nemesis` or `liveness_deadline` disables
+  runs that hide the first node to learn a value, and deliver the held messages later.
+- `drop = 0`, ordered links, `links` or `faults` disables log gaps: one proposal is lost, a later
+  one arrives, and the leader fails.
+
+For Paxos:
+
+- A key that can slow progress, such as `drop`, `delay`, `requests` or a timeout, disables the
+  automatic liveness deadline.
+- `transport`, `heartbeat_timeout`, `retransmit_timeout` or `request_timeout` disables early
+  timeouts in generated fault scripts.
+- `requests` or `arrivals` disables their extra requests, such as reads at a deposed leader.
+- A `liveness_deadline` below 10 s, or any deadline plus a key that can slow progress, disables all
+  generated fault scripts.
+- So do `faults`, `nemesis`, `random_failures`, `clocks`, and any key that fails nodes, except
+  `failed_acceptors` and `failed_leaders`.
 """
 
 from collections.abc import Iterable, Mapping

@@ -10,6 +10,10 @@ constraints:
 
 A failure has no causal core if it depends on a clock, ordered links, a lease, a damaged disk or a
 deadline, or needs over 500 events. `shrink` spends more time looking for a core than `fuzz` does.
+
+Shrinking normally gives most messages and timers a fixed delay. For a custom protocol's liveness
+failure, it keeps the delays random, because even a correct election can stall if nodes always time
+out together.
 """
 
 from paxos_des.support.lazy_imports import callable_as

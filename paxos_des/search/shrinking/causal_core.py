@@ -8,6 +8,8 @@ it. Then events are removed: first all that are not in the causal past of the vi
 after the other. After each removal, the rest is run again. Events that can no longer happen are
 skipped, and the search continues with those that did happen (see `event_script`). So each success
 makes the script shorter.
+
+A causal core ignores durations, so it might fire a long timer before a short one.
 """
 
 from bisect import bisect_right

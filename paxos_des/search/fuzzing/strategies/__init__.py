@@ -1,4 +1,16 @@
-"""The search strategies, by name."""
+"""The search strategies, by name.
+
+To add a strategy:
+
+1. In this package, write a subclass of `Strategy` with a one-line docstring, `__init__(scenario,
+   checks)` and `attempt(seed)`. `RandomDelays` is the shortest example.
+2. Add it to `STRATEGIES` below.
+3. Add the digest that the failing test prints to `BEHAVIOURS` in
+   `tests/search/fuzzing/strategies/test_strategies.py`.
+
+To add a kind of run to the default strategy instead, list it in `StepFaults.parts`, and give it a
+weight in `mix.py`. Keep it only if the detection benchmark shows a gain.
+"""
 
 from collections.abc import Callable
 
