@@ -197,8 +197,8 @@ def _has_passed(execution: Any, statistics: Any) -> bool:  # noqa: ANN401 - as a
 def per_test(
     make: Callable[[], State],
     on_pass: Callable[[State], object],
-    on_failure: Callable[[State], object],
     shrink: Callable[[State, FailingExample], object],
+    on_failure: Callable[[State], object] = bool,
 ) -> State:
     """Return an object that all trials share in one call of a test. `on_pass` gets it after the
     last one, if none has failed. Otherwise, `shrink` gets it with each failure and then
