@@ -11,7 +11,7 @@ import pytest
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario
-from paxos_des.cli.console import print_json, print_text
+from paxos_des.cli.console import print_listing, print_text
 from paxos_des.cli.main import main
 from paxos_des.cli.options import wrap_command
 from paxos_des.paxos.mutants.mutant import SCHEDULES
@@ -134,4 +134,4 @@ def test_a_chosen_code_page_gets_arrows_of_ascii(monkeypatch):
 def test_json_is_exact_in_any_code_page(monkeypatch):
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
     text = "é → \N{GRINNING FACE}"
-    assert json.loads(printed_in_code_page(monkeypatch, lambda: print_json(text))) == text
+    assert json.loads(printed_in_code_page(monkeypatch, lambda: print_listing(text))) == text

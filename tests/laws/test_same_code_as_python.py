@@ -42,7 +42,9 @@ def outcome(protocol):
     """Return the verdict and the warnings about input."""
     with warnings.catch_warnings(record=True, action="always") as caught:
         verdict = simulate(Scenario(protocol=protocol, requests=1)).verdict
-    return verdict, [str(one.message) for one in caught if one.category is InputWarning]
+    found = [one.message.diagnostic for one in caught if issubclass(one.category, InputWarning)]
+    kinds = "input-assumption", "stale-code", "foreign-code"
+    return verdict, [one.text for one in found if one.kind in kinds]
 
 
 STANDARD = ["mailbox", "statistics", "sched", "wave", "graphlib", "netrc", "shelve", "tabnanny"]

@@ -256,5 +256,5 @@ def test_a_hidden_takeover_is_reported_also_when_the_sweep_is_repeated(tmp_path)
     code, printed, _ = in_process(*arguments)
 
     assert "57.0% of the requests were late, but are answered in time if clients ask" in warning
-    assert (code, printed.splitlines()[0]) == (0, warning)
+    assert (code, printed.splitlines()[0]) == (0, f"{warning} [biased-measurement]")
     assert "late by timeout" in printed
