@@ -67,8 +67,11 @@ class ReportedChoices(ChosenValues):
 
     def _commands_in(self, value: object) -> Iterator[Command]:
         """Yield the requests in a value, as a trace records it."""
-        parts = [value]
+        parts, seen = [value], set()
         for part in parts:  # the list grows
+            if id(part) in seen:  # as a tree, a value with shared parts can be exponentially large
+                continue
+            seen.add(id(part))
             if isinstance(part, dict):
                 if command := self._request(part.get("client"), part.get("number")):
                     yield command
