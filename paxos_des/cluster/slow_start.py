@@ -80,6 +80,8 @@ def _next_timer_us(cluster: Cluster) -> int | None:
 
 def timeout_users(roster: Roster) -> tuple[type, ...]:
     """Return the classes for which `time_unit` makes a difference."""
+    if roster.long_timeouts is False:  # only timers that always take seconds are long
+        return ()
     kinds = {type(one.node): None for one in roster.runtimes.values() if one.node_env}
     return tuple(filter(_names_timeout, kinds))
 

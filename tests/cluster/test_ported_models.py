@@ -11,7 +11,7 @@ import simpy
 from hypothesis import given, settings
 
 from paxos_des import Failure, Node, Scenario, fuzz, simulate
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, UntestedWarning
 from paxos_des.testing import assert_histories_agree, runs, scenarios
 
 
@@ -314,3 +314,27 @@ def test_a_process_that_on_message_starves_gets_a_warning(start, naps, timeout, 
     _, warned = run_of(with_process(ask, start, ask=ask, on_message=lambda *_: None))
 
     assert ("waits for Ping in vain: on_message takes" in warned) == starves
+
+
+@pytest.mark.parametrize("wait", ["timeout", "sleep", "receive", "set_timer"])
+def test_time_unit_is_advised_only_if_it_would_shorten_the_long_wait(wait):
+    class Member(Node):
+        def on_start(self):
+            self.env.process(self.elect())
+
+        def elect(self):
+            yield self.env.timeout(0.01)
+            if wait == "timeout":
+                yield self.env.timeout(150)
+            elif wait == "sleep":
+                yield self.sleep(150, 300)
+            elif wait == "receive":
+                yield self.receive(str, timeout=150)
+            else:
+                return self.set_timer("elect", 150)
+            return self.send(self.peers, "elected")
+
+    with pytest.warns(UntestedWarning, match="a timeout never fires"):
+        found = fuzz("own", 2, protocol=Member, clients=0, ignore="no-contact").diagnostics
+    advice = {one.kind: "time_unit" in one.text for one in found}
+    assert advice["long-timer"] == advice["slow-start"] == (wait == "timeout")

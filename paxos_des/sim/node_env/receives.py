@@ -41,6 +41,10 @@ def is_awaited(event: Event) -> bool:
     return False
 
 
+class _Expiry(Timeout):
+    """Ends a `receive`. Unlike `env.timeout`, it is always given in seconds."""
+
+
 class Receives:
     """The `receive` events that may have waiters, by `id`. Others are not referenced here."""
 
@@ -56,7 +60,7 @@ class Receives:
         self.new[id(receive)] = receive
         if receive.timeout is not None:
             delay = timeout_seconds(receive.timeout) * receive.env.units_per_second
-            expiry = receive.expiry = Timeout(receive.env, delay)
+            expiry = receive.expiry = _Expiry(receive.env, delay)
             expiry.callbacks.append(partial(self._expire, receive))
 
     def note_yielded(self, event: Event) -> None:
