@@ -11,7 +11,8 @@ import simpy
 from hypothesis import given, settings
 
 from paxos_des import Failure, Node, Scenario, fuzz, simulate
-from paxos_des.errors import InputError, UntestedWarning
+from paxos_des.errors import InputError
+from paxos_des.support.diagnostic_kinds import UntestedWarning
 from paxos_des.testing import assert_histories_agree, runs, scenarios
 
 
