@@ -61,6 +61,11 @@ class Backlog:
         while arrived:
             self.put(arrived.popleft())
 
+    def has_ready(self) -> bool:
+        """Return whether `resume` would deliver a message at once, with no processing time."""
+        is_behind = self.slow_us or (self._processing and self._machine.connections is not None)
+        return bool(self._processed or (self._arrived and not is_behind))
+
     def unhandled(self) -> list[SendEvent]:
         return [*self._processed, *self._arrived, *self._processing]
 

@@ -3,12 +3,17 @@
 It accompanies the violation but stays out of the digest, so it can be reworded.
 """
 
+from numbers import Real
 from traceback import walk_tb
 
-from simpy import Process
+from simpy import Process, Timeout
 from simpy.core import StopSimulation
 
+from paxos_des.node.runtime.mistakes import refuse_wrong_time
 from paxos_des.support.deferred_code import accepts
+
+_DELAY_ARGUMENTS = {Timeout.__init__.__code__: "delay", refuse_wrong_time.__code__: "low_us"}
+"""The functions that reject a negative delay, and the argument that holds it."""
 
 
 def wrong_yield(message: str, yielded: object) -> TypeError:
@@ -32,4 +37,8 @@ def advice_for(error: BaseException, kind: type[object], *, is_new: bool) -> str
     for frame, _ in walk_tb(error.__traceback__):
         if frame.f_code is Process.__init__.__code__ and frame.f_locals.get("generator") is None:
             return "a function without `yield` is not a process, so call the function directly"
+        if isinstance(error, ValueError) and frame.f_code in _DELAY_ARGUMENTS:
+            delay = frame.f_locals[_DELAY_ARGUMENTS[frame.f_code]]
+            if isinstance(delay, Real) and delay < 0:
+                return "if you wait until a deadline, use max(0, …): it can pass during a pause"
     return None

@@ -9,10 +9,11 @@ from functools import partial
 
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.director import MESSAGES_FIRST_ODDS
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays, use_random
 from paxos_des.search.fuzzing.variation import has_deadline
-from paxos_des.sim.choices import Random, SeededRandom
+from paxos_des.sim.choices import ChoiceSource, Random, SeededRandom
 
 RARE_ONE_IN = 2
 """A mark is rare while it has fewer visits than one for so many runs."""
@@ -53,9 +54,12 @@ class Branching:
 
     def attempt(self, scenario: Scenario, seed: int, branches: Branches = ()) -> Attempt:
         marks: dict[str, int] = {}
+        choices: list[ChoiceSource] = []
 
         def extend(cluster: Cluster) -> None:
             cluster.roster.first_reached_us = marks
+            cluster.choices.messages_first_odds = MESSAGES_FIRST_ODDS
+            choices.append(cluster.choices)
             for time_us, other in branches:
                 cluster.env.call_at(time_us, partial(use_random, cluster), SeededRandom(other))
 
@@ -72,5 +76,5 @@ class Branching:
                     self.routes[name] = Route(scenario, seed, branches, time_us, visits)
                 self.routes[name].visits += 1
         if attempt.violation is not None and not branches:
-            return replace(attempt, seeded=(seed, ()))
+            return replace(attempt, seeded=(seed, choices[0].drawn_orders))
         return attempt
