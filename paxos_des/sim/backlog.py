@@ -61,10 +61,10 @@ class Backlog:
         while arrived:
             self.put(arrived.popleft())
 
-    def has_ready(self) -> bool:
-        """Return whether `resume` would deliver a message at once, with no processing time."""
-        is_behind = self.slow_us or (self._processing and self._machine.connections is not None)
-        return bool(self._processed or (self._arrived and not is_behind))
+    def is_ready(self) -> bool:
+        """Return whether messages wait, and `resume` would deliver all of them at once."""
+        ready = len(self._processed) + (0 if self.slow_us else len(self._arrived))
+        return 0 < ready == len(self.unhandled())
 
     def unhandled(self) -> list[SendEvent]:
         return [*self._processed, *self._arrived, *self._processing]

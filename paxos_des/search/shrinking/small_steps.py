@@ -3,16 +3,22 @@
 They take many runs, so they come when a failure is small. See also `ddmin`.
 """
 
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 
+from msgspec.structs import replace
+
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import why_impossible
 from paxos_des.search.shrinking.choice_passes import simpler
 from paxos_des.search.shrinking.ddmin import remove_faults, without
 from paxos_des.search.shrinking.misses import Misses
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle, measure
 from paxos_des.search.shrinking.scenario_passes import (
+    Schedule,
     ended_after,
     numeric_keys,
     other_numbers,
@@ -20,6 +26,7 @@ from paxos_des.search.shrinking.scenario_passes import (
     with_simpler_faults,
     without_faults,
 )
+from paxos_des.sim.choices import MESSAGES_FIRST, Choice
 
 HORIZON_FACTOR = 2
 """How many times as long as the violation a run may take.
@@ -57,6 +64,32 @@ def remove_with_more_time(oracle: Oracle, failing: FailingSchedule) -> FailingSc
         if found := oracle.still_fails(*candidate, events_max):
             return found
     return failing
+
+
+def remove_early_pauses(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Remove pauses that only keep up the count of a later one, after which messages come first."""
+    while found := oracle.first_failing(_with_fewer_pauses(failing.scenario, failing.schedule)):
+        failing = found
+    return failing
+
+
+def _with_fewer_pauses(
+    scenario: Scenario, schedule: Schedule
+) -> Iterator[tuple[Scenario, Schedule]]:
+    """Yield each way to omit a pause, and to move a node's choices of order one pause earlier."""
+    orders = [one for one in schedule if one.key.what == MESSAGES_FIRST and one.key.copy > 1]
+    for place in dict.fromkeys(one.key.place for one in orders):
+        moved = {one: one for one in schedule}
+        for one in orders:
+            if one.key.place == place:
+                moved[one] = Choice(replace(one.key, copy=one.key.copy - 1), one.answer)
+        renumbered = tuple(dict.fromkeys(moved.values()))
+        for override in renumbered:
+            if (fault := fault_of(override)) and fault.kind == "pause":
+                yield scenario, without(renumbered, [override])
+        for fault in scenario.faults:
+            if fault.kind == "pause":
+                yield from without_faults(scenario, renumbered, [fault])
 
 
 def shrink_scenario(misses: Misses, failing: FailingSchedule) -> FailingSchedule:
