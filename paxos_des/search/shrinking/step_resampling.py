@@ -115,7 +115,8 @@ class StepResampler:
 
         if oracle.sample(even, WatchedChoices(seed), events, direct) is None:
             return None
-        choices = WatchedChoices(seed, directors[0].schedule(), remember="schedule")
+        schedule = directors[0].schedule() + directors[0].orders()
+        choices = WatchedChoices(seed, schedule, remember="schedule")
         found = oracle.sample(even, choices, events)
         return found and oracle.still_fails(calm, found.schedule)
 
