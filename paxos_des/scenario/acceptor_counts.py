@@ -4,7 +4,8 @@
 translation is stored and saved.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from itertools import permutations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -73,6 +74,36 @@ def counted_group(groups: Collection[str], key: str) -> str | None:
     is_only_group = len(groups) == 1 and key in ACCEPTOR_KEYS
     candidates = [group for group in groups if is_only_group or role in group]
     return candidates[0] if len(candidates) == 1 else None
+
+
+def size_key(groups: Collection[str], group: str) -> str:
+    """Return the key that sets the size of one of a protocol's groups."""
+    return "nodes" if list(groups) == [ONLY_GROUP] else f"nodes.{group}"
+
+
+def size_keys_in(keys: Mapping[str, object], groups: Collection[str]) -> set[str]:
+    """Return the `size_key` of each group that some keys count, in whichever syntax."""
+    table = keys.get("nodes", {})
+    counted = {counted_group(groups, key) for key in ("acceptors", "leaders") if key in keys}
+    counted |= set(table if isinstance(table, Mapping) else groups)
+    return {size_key(groups, one) for one in groups if one in counted or f"nodes.{one}" in keys}
+
+
+def unsized_groups(scenario: "Scenario") -> list[str]:
+    """Return the groups of a custom protocol whose size the user has not set."""
+    groups, given = scenario.definition.kinds, scenario.given_keys
+    unsized = [group for group in groups if size_key(groups, group) not in given]
+    is_whole_table = "nodes" in given and len(unsized) == len(groups)
+    return [] if is_whole_table else unsized
+
+
+def resized(scenario: "Scenario", group: str, sizes: Iterable[int]) -> dict[int, "Scenario"]:
+    """Return the scenario with each size of a group that its other keys allow."""
+    key, scenarios = size_key(scenario.definition.kinds, group), {}
+    for size in sizes:
+        with suppress(ScenarioError):
+            scenarios[size] = scenario.replace(**{key: size})
+    return scenarios
 
 
 def actual_count(scenario: "Scenario", key: str) -> int:

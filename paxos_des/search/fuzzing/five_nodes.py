@@ -1,21 +1,21 @@
-"""Advisory runs with five and four nodes, for a protocol that declares no `cluster_sizes`.
+"""Advisory runs with five and four nodes, for each class that declares no `cluster_sizes`.
 
 Some bugs need five nodes (with three, a fast quorum is all of them), and some need an even number
 (two halves need not intersect). But the code may be written for three, so these runs never affect
 the verdict, and take no seed from the search. A search of the preset with `nodes` set to the same
-size reproduces them.
+size reproduces them. One group grows at a time, so a quorum counted in the wrong group fails too.
 
 The `mix` sets their share of the work. `fuzz --json` reports these runs under `advisory`.
 """
 
-from contextlib import suppress
-
 import msgspec
 
 from paxos_des.cluster.attempt import Attempt
-from paxos_des.errors import NotSimulatedError, ScenarioError
+from paxos_des.errors import NotSimulatedError
+from paxos_des.scenario.acceptor_counts import resized, unsized_groups
 from paxos_des.scenario.groups import declared_sizes
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.own_protocol import ONLY_GROUP
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.mix import OPENING, WEIGHTS, work_of
 
@@ -33,37 +33,36 @@ class AdvisoryViolation(msgspec.Struct, frozen=True):
     message: str
     seeds: tuple[int, int]  # a search of this range with these `nodes` ends with its run
     nodes: int = FIVE
+    group: str = ONLY_GROUP  # the one that had so many nodes
+
+    @property
+    def size(self) -> str:
+        return pluralize(self.nodes, self.group)
 
 
 WithFiveNodes = AdvisoryViolation  # the released name
 
 
-def advisory_scenarios(scenario: Scenario) -> dict[int, Scenario]:
-    """Return the scenario for each advisory size. There are none if the user has configured faults,
-    because those are meant for the original cluster.
+def advisory_scenarios(scenario: Scenario) -> dict[str, dict[int, Scenario]]:
+    """Return the scenarios by group and advisory size. There are none if the user has configured
+    faults, because those are meant for the original cluster.
     """
-    kinds = list(scenario.definition.kinds.values())
-    if len(kinds) != 1 or declared_sizes(kinds[0]):
-        return {}
-    if "nodes" in scenario.given_keys or scenario.has_outages:
-        return {}
-    scenarios = {}
-    for nodes in ADVISORY_SIZES:
-        with suppress(ScenarioError):  # other keys may need three nodes
-            scenarios[nodes] = scenario.replace(nodes=nodes)
-    return scenarios
+    kinds = scenario.definition.kinds
+    groups = [] if scenario.has_outages else unsized_groups(scenario)
+    growing = [group for group in groups if not declared_sizes(kinds[group])]
+    return {group: resized(scenario, group, ADVISORY_SIZES) for group in growing}
 
 
 class AdvisoryRuns:
     """Makes a run after some schedules of a round, until either has a violation.
 
-    `first_round` is the most seeds that the first round of a search has.
+    `first_round` is the most seeds that the first round of a search has. `groups` share the work.
     """
 
     def __init__(
-        self, nodes: int, scenario: Scenario, checks: tuple[str, ...], first_round: int
+        self, group: str, scenario: Scenario, checks: tuple[str, ...], first_round: int, groups: int
     ) -> None:
-        self.nodes = nodes
+        self.group, self.nodes, self._groups = group, len(scenario.groups[group]), groups
         self._strategy = CoverageGuided(scenario, checks)
         self._seeds_max = min(first_round, self._strategy.round_size)
         self.start_round(range(first_round), 0)
@@ -99,9 +98,9 @@ class AdvisoryRuns:
         except NotSimulatedError:  # only a search that needs this part of a library says so
             self._is_over = True
             return None
-        self._events_owed -= WEIGHTS["usual size"] * work_of(attempt)
+        self._events_owed -= self._groups * WEIGHTS["usual size"] * work_of(attempt)
         if (violation := attempt.violation) is None:
             return None
         self._is_over = True
-        seeds = self._first_seed, self._next_seed
-        return AdvisoryViolation(after_seed, violation.check, violation.message, seeds, self.nodes)
+        seeds, size = (self._first_seed, self._next_seed), (self.nodes, self.group)
+        return AdvisoryViolation(after_seed, violation.check, violation.message, seeds, *size)

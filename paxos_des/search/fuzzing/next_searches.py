@@ -31,14 +31,6 @@ def safety_command(report: FuzzReport, words: Sequence[str], *more: str) -> str:
     return _search(report, words, f"{start}:{stop}" if start else str(stop), "--max-failures", "1")
 
 
-def advisory_command(report: FuzzReport, nodes: int, words: Sequence[str]) -> str:
-    """Return the command whose search ends with the violation at an advisory cluster size."""
-    start, stop = report.advisory_violations[nodes].seeds
-    options = check_options(report.named_checks)
-    options += ["--set", f"nodes={nodes}", "--seeds", f"{start}:{stop}"]
-    return shell_command("fuzz", report.scenario.definition.preset, *words, *options)
-
-
 def _seeds_to_find(report: FuzzReport, first: int, last: int) -> str:
     """Return the seeds of a search that has the same schedules from `first` to `last`."""
     return f"{report.seeds.start if report.learns else first}:{last + 1}"

@@ -105,7 +105,7 @@ def test_a_short_search_has_both_advisory_sizes_in_every_round():
     chunk = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(128))
 
     for size in "45":
-        digits = chunk.flags["advisory runs"][size]
+        digits = chunk.flags["advisory runs"][f"node {size}"]
         assert {at // 32 for at, digit in enumerate(digits) if digit == "1"} == {0, 1, 2, 3}
 
 
@@ -113,7 +113,7 @@ def test_each_advisory_size_has_its_runs_in_one_of_four_rounds():
     chunk = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(128, 256))
 
     for size in "45":
-        digits = chunk.flags["advisory runs"][size]
+        digits = chunk.flags["advisory runs"][f"node {size}"]
         (runs,) = Counter(at // 32 for at, digit in enumerate(digits) if digit == "1").values()
         assert runs > 12
 
