@@ -22,13 +22,23 @@ class _Activity:
 
     counts: Counter[NodeId] = field(default_factory=Counter)
     first_us: dict[NodeId, int] = field(default_factory=dict)
-    last_us: int = 0
-    repeats: bool = False
+    last_us: dict[NodeId, int] = field(default_factory=dict)
 
     def add(self, entry: TraceEvent, count: int) -> None:
         self.counts[entry.node] += count
-        self.last_us = entry.time_us
-        self.repeats |= self.first_us.setdefault(entry.node, entry.time_us) != entry.time_us
+        self.first_us.setdefault(entry.node, entry.time_us)
+        self.last_us[entry.node] = entry.time_us
+
+    def repeating(self, end_us: int) -> Counter[NodeId]:
+        """Return the counts of the nodes that are still repeating it. A node has stopped if it has
+        been silent for longer than it was active.
+        """
+        counts = Counter[NodeId]()
+        for node, last_us in self.last_us.items():
+            active_us = last_us - self.first_us[node]
+            if active_us and end_us - last_us <= active_us:
+                counts[node] = self.counts[node]
+        return counts
 
 
 class LivelockDetector:
@@ -156,15 +166,13 @@ def _name_of(entry: TimerEvent) -> str:
 
 
 def _listed(kinds: dict[str, _Activity], preposition: str, events: list[TraceEvent]) -> str:
-    """Return the most frequent of the kinds that repeat, each with its count and its nodes. One
-    that has been absent for longer than it had lasted is over.
-    """
-    repeating = []
+    """Return the most frequent of the kinds that repeat, each with its count and its nodes."""
+    repeating, end_us = [], events[-1].time_us if events else 0
     for name, one in kinds.items():
-        first_us, end_us = min(one.first_us.values()), events[-1].time_us
-        if one.repeats and end_us - one.last_us <= one.last_us - first_us:
+        if counts := one.repeating(end_us):
+            first_us = min(one.first_us[node] for node in counts)
             is_late = first_us - events[0].time_us > end_us - first_us
-            repeating.append((name, one.counts, f" since {format_duration(first_us)}" * is_late))
+            repeating.append((name, counts, f" since {format_duration(first_us)}" * is_late))
     repeating.sort(key=lambda one: -one[1].total())
     items = []
     for name, counts, since in repeating[:_KINDS_SHOWN]:

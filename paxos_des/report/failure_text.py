@@ -60,11 +60,12 @@ def failure_page(
     run = failure.replay() if run is None else run
     overrides = pluralize(len(failure.schedule), "override")
     told = told or explanation_of(run)
+    sent = run.stats.answered + run.stats.unanswered
     lines = [
         *replace(told, foot=told.foot[:1], is_whole=True).lines(),
         "",
         *labelled("scenario", variation(failure.scenario, has_faults=False)),
-        *labelled("", failure.scenario.summary_of_run(has_seed=False)),
+        *labelled("", failure.scenario.summary_of_run(has_seed=False, requests_sent=sent)),
     ]
     notes = MADE_WITH, NO_ANSWER, PROGRESS, SCHEDULES_BEFORE, BEFORE_VARYING, DEFAULT_SEARCH
     shown = {key: one for key, one in failure.found.items() if key not in notes}

@@ -2,6 +2,9 @@
 brings what it names.
 """
 
+from collections import Counter
+from dataclasses import replace
+
 import pytest
 from drawn_commands import draw_scenario, draws
 from shell import in_process
@@ -9,6 +12,7 @@ from shell import in_process
 from experiments.raft.raft import Raft
 from paxos_des import Scenario, simulate
 from paxos_des.search import fuzz
+from paxos_des.search.fuzzing.untried import LEADER
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
@@ -63,6 +67,15 @@ def test_one_fault_does_not_hide_that_no_node_has_restarted(keys):
     report = fuzz(Scenario(requests=2, **keys), 2, strategy="random-delays")
 
     assert {"restarts", "per-slot phase 1"} <= named_in(report)
+
+
+@pytest.mark.parametrize("stuck", [0, 1])
+def test_more_seeds_are_no_advice_for_a_protocol_that_is_stuck_with_its_first_leader(stuck):
+    report = fuzz(Scenario(protocol=Raft, requests=1, drop=0.01), 1, strategy="random-delays")
+    report = replace(report, stuck=stuck, situations=Counter([LEADER]))
+
+    (sentence,) = (one for one in report.not_tried if "changes of leader" in one)
+    assert ("More seeds" in sentence) == (not stuck)
 
 
 @pytest.mark.sampled(every=2)

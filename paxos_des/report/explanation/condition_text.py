@@ -5,8 +5,8 @@ of a stall, and a step that counts messages which the summary does not show.
 """
 
 from collections.abc import Iterator
+from itertools import islice
 
-from paxos_des.report.differences import overlap
 from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.ranking import counted_steps
 from paxos_des.report.explanation.source_lines import place_of
@@ -19,7 +19,7 @@ from paxos_des.report.story.changes import first_lines
 from paxos_des.report.value_text import truncate
 from paxos_des.sim.link_words import join_names
 
-_CONDITIONS_MAX, _OPERANDS_MAX, _VALUE_SIZE, _TEST_SIZE = 4, 4, 80, 160
+_CONDITIONS_MAX, _OPERANDS_MAX, _CHANGES_MAX, _VALUE_SIZE, _TEST_SIZE = 4, 4, 4, 80, 160
 
 
 def condition_lines(call: HandlerCall, found: Findings, words: StepWords) -> Iterator[str]:
@@ -64,12 +64,13 @@ def _origin(call: HandlerCall, read: Read, words: StepWords) -> Iterator[str]:
     origins, place = words.story.origins, read.place
     if place is None or not place.path or call.kind in (START, RESTART):
         return
-    if read.is_changed:
-        counted = [
-            f"in #{step.number} by the {step.kind} from {name_for(call, step.sender)}"
-            for step, path in counted_steps(call, origins).items()
-            if overlap(path, place.path) and not step.kept
-        ]
-        yield f"changed {join_names([*counted[-_OPERANDS_MAX:], 'in this step'])}"
+    if read.is_changed:  # name every change since the first message that the step counts
+        counted, changes, shown = counted_steps(call, origins), ["in this step"], 1
+        for step, is_exact in islice(origins.setters(place, call.number), _CHANGES_MAX):
+            changes.append(f"in #{step.number}")
+            if is_exact and step in counted:
+                changes[-1] += f" by the {step.kind} from {name_for(call, step.sender)}"
+                shown = len(changes)
+        yield f"changed {join_names(changes[:shown][::-1])}"
     elif (origin := origins.setter(place, call.number)) and origin.call.kind != START:
         yield f"last changed {'in' if origin.is_exact else 'before'} #{origin.call.number}"

@@ -342,10 +342,10 @@ class Listing:
         return f"last changed {'in' if origin.is_exact else 'before'} ", origin.call.number
 
     def _update(self, update: Update) -> str:
-        return describe_update(update, self._value, sets="becomes")
+        return describe_update(update, lambda it: self._value(it, update.old), sets="becomes")
 
-    def _value(self, value: Any) -> str:
-        return self._words.value_in(self._call, self._size, value)
+    def _value(self, value: Any, old: Any = None) -> str:
+        return self._words.value_in(self._call, self._size, value, old)
 
     # Outputs.
 

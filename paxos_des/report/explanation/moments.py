@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from math import inf
 
+from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.errors import printable
 from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.step_text import StepWriter
@@ -171,8 +172,10 @@ def _of_step(story: Story, step: Step) -> Moment:
         sent, _ = story.delayed[step.override]
         at_us, row = story.entries[sent]["time_us"], min(story.row_of(sent) + 1, step.row)
     kind = "" if step.override is None else story.run.overrides[step.override].key.kind
-    texts = (f"{step.kind}: {text}",)
-    return Moment(at_us, row, texts, override=step.override, kind=kind)
+    violation, label = story.run.first_violation, step.kind
+    if violation and violation.check in deadline_checks(story.run.scenario):
+        label = "override" if kind in ("drop", "duplicate") else label  # no deadline starts anew
+    return Moment(at_us, row, (f"{label}: {text}",), override=step.override, kind=kind)
 
 
 def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:

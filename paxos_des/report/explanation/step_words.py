@@ -70,10 +70,10 @@ class StepWords:
             self._texts[key] = text, value
         return self._texts[key][0]
 
-    def value_in(self, call: HandlerCall, size: int, value: Any) -> str:
-        """Describe a value in a step, without repeating the message that the step handles."""
+    def value_in(self, call: HandlerCall, size: int, value: Any, old: Any = None) -> str:
+        """Describe a value without repeating the step's message, unless it is the `old` value."""
         text = self.value(value, size)
-        may_repeat = call.is_from_peer and len(text) > _REPEATED_SIZE
+        may_repeat = call.is_from_peer and len(text) > _REPEATED_SIZE and value is not old
         if may_repeat and text == self.value(call.message, size):
             is_same = self.value(value, WHOLE) == self.value(call.message, WHOLE)
             return THE_MESSAGE if is_same else text

@@ -6,7 +6,7 @@ All of this is read from the record of a step. Nothing here says that a conditio
 from collections.abc import Container, Iterator, Sequence
 from typing import NamedTuple
 
-from paxos_des.report.snapshots import ObjectCopy, is_same, snapshot_of
+from paxos_des.report.snapshots import ObjectCopy, is_same, is_variable, snapshot_of
 from paxos_des.report.steps.handler_calls import HandlerCall, HeldOutput
 from paxos_des.report.steps.statements import Function
 from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
@@ -71,15 +71,22 @@ def _has_output(line: RanLine, indexes: Container[int]) -> bool:
 
 
 def _data_in(line: RanLine) -> list[Read]:
-    """Return what a line reads, and what the functions that it calls read of the node's state."""
+    """Return what a line reads, and what the functions that it calls read of the node's attributes.
+    Their local variables are omitted, because those names mean nothing in this line.
+    """
     inner = (read for call in line.calls for one in call.all_lines() for read in one.reads)
     reads: dict[str, Read] = {}
-    for read in (*line.reads, *(read for read in inner if read.place and read.place.path)):
+    for read in (*line.reads, *filter(_is_of_attribute, inner)):
         is_event = type(read.value) is ObjectCopy and read.value.name == "ConditionValue"
         is_flag = read.place is None and read.expression.text.endswith(_EVENT_FLAGS)
         if read.expression.is_shown and not (is_event or is_flag):
             reads.setdefault(read.expression.text, read)
     return list(reads.values())
+
+
+def _is_of_attribute(read: Read) -> bool:
+    path = read.place.path if read.place else ()
+    return bool(path) and not is_variable(path[0])
 
 
 def _operand(read: Read, assignment: RanLine | None, value: object) -> Operand:

@@ -5,7 +5,7 @@ It shares no code with the writer, and sees only the text.
 
 import ast
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
 from paxos_des import with_deliveries
@@ -32,6 +32,13 @@ def microseconds(number, unit):
     return round(float(number) * _UNITS_US[unit])
 
 
+def _kind_of(entry):
+    """Return the type of a message that is sent, or the name of a timer."""
+    if entry["event"] == "send":
+        return entry["message"]["type"]
+    return re.sub(r"\d+", "#", str(entry["timer"].get("name", entry["timer"])))
+
+
 def steps_in(text):
     steps, step = [], None
     for line in text.splitlines():
@@ -49,8 +56,8 @@ def steps_in(text):
 
 
 class Reader:
-    """`checked` counts the statements of each kind. The protocol is the starter with a bug: it
-    reports all its promises and votes.
+    """`checked` counts the statements of each kind. The protocol reports all its promises and
+    votes, if it has any.
     """
 
     def __init__(self, run, source):
@@ -73,6 +80,54 @@ class Reader:
             for effect in step.effects:
                 self.check_effect(step, effect, steps)
         assert not re.search("needs a (VoteCast|PromiseMade)", text)
+        self.check_last_fault(text)
+        self.check_repeating_nodes(text)
+        self.check_waits(text)
+        self.check_requests(text)
+
+    def check_last_fault(self, text):
+        if found := re.search(rf"after the last fault, at {_TIME}", text):
+            for time in re.findall(rf"{_TIME}  fault:", text):
+                assert microseconds(*time) <= microseconds(*found.groups()), time
+            self.checked["last fault"] += 1
+
+    def check_repeating_nodes(self, text):
+        """Each node that is said to repeat something is still doing so at the end of the period."""
+        found = re.search(rf"From {_TIME} to {_TIME}, these .*", text)
+        if found is None:
+            return
+        from_us, to_us = microseconds(*found.group(1, 2)), microseconds(*found.group(3, 4))
+        period = [one for one in self.trace if from_us <= one["time_us"] <= to_us]
+        for kind, nodes in re.findall(r"[:,] ([^:,]+?) \([\d,]+ times \w+ (.*?)\)", found[0]):
+            times_us = defaultdict(list)
+            for one in period:
+                if one["event"] in ("send", "timer") and _kind_of(one) == kind:
+                    times_us[one["node"]].append(one["time_us"])
+            active = [node for node, at in times_us.items() if to_us - at[-1] <= at[-1] - at[0]]
+            assert set(re.findall(r"\w+-\d+", nodes)) <= set(active), (kind, nodes)
+            assert sum(map(int, re.findall(r"(\d+) (?:node|client)", nodes))) <= len(active), kind
+            self.checked["repeating nodes"] += 1
+
+    def check_waits(self, text):
+        """A process that is said to lack a timeout is not woken again and again."""
+        for kinds, nodes in re.findall(r"waits for ([\w ]+) at \S+ \((on .*?)\)", text):
+            for node in re.findall(r"on (\S+)", nodes):
+                arrivals = [it for kind in kinds.split(" or ") for it in self.arrivals(node, kind)]
+                assert sum(self.end_us / 2 < at <= self.end_us for at, _ in arrivals) < 3, node
+                self.checked["wait"] += 1
+
+    def check_requests(self, text):
+        for count in re.findall(r"clients?, (\d+) requests?;", text):
+            assert int(count) == sum(one["event"] == "invoke" for one in self.trace)
+            self.checked["requests"] += 1
+
+    def first_learnings(self):
+        """Return when each node has first learned each value."""
+        learned = {}
+        for one in self.trace:
+            if one["event"] == "learn" and one["time_us"] <= self.end_us:
+                learned.setdefault((one["node"], repr(one["value"])), one["time_us"])
+        return learned
 
     def own(self, step, event, wait_us=None):
         """Return the entries that a step may have caused, at once or after a write."""
@@ -113,21 +168,25 @@ class Reader:
             assert len(self.arrivals(step.node, step.kind)) > 1, step
         if "without progress" in step.heading:
             self.check_repetition(step, set(times_us))
+        if "last progress" in step.heading:
+            firsts = [at for (node, _), at in self.first_learnings().items() if node == step.node]
+            replies = [one for one in self.own(step, "send") if _kind_of(one) == "Reply"]
+            assert replies or any(0 <= at - step.at_us <= self.disk_us for at in firsts), step
+            self.checked["progress"] += 1
 
     def check_repetition(self, step, times_us):
         """The cause has come at least three times, each time with the messages that are shown."""
         for kind in re.findall(r"(?m)^sends (\w+)", "\n".join(step.effects)):
-            times_us &= {
+            sent_us = {
                 one["time_us"]
                 for one in self.trace
                 if one["event"] == "send" and one["node"] == step.node
                 if one["message"]["type"] == kind
             }
-        learned = {}
-        for one in self.trace:
-            if one["event"] == "learn" and one["time_us"] <= self.end_us:
-                learned.setdefault((one["node"], one["slot"]), one["time_us"])
-        since_us = max(learned.values(), default=0)
+            times_us = {
+                at for at in times_us if any(0 <= it - at <= self.disk_us for it in sent_us)
+            }
+        since_us = max(self.first_learnings().values(), default=0)
         assert sum(since_us <= at_us <= self.end_us for at_us in times_us) >= 3, step
         self.checked["repeats"] += 1
 
@@ -140,7 +199,7 @@ class Reader:
         if effect.endswith("sends nothing") and self.own(step, "send", 0):
             others = [it for it, _ in self.deliveries if it["time_us"] == step.at_us]
             assert len(others + self.own(step, "timer")) > 1, step  # another step has sent it
-        if found := re.match(r"learns .* in slot (\d+)", effect):
+        if found := re.match(r"learns .*? in slot (\d+)", effect):
             assert int(found[1]) in [one["slot"] for one in self.own(step, "learn")], step
         if found := re.match(r"votes for .* in slot (\d+)", effect):
             assert int(found[1]) in [one["what"].get("slot") for one in self.own(step, "emit")]
@@ -153,8 +212,24 @@ class Reader:
             ]
             assert len(earlier) >= found[3].count("#"), step
             self.checked["takes"] += 1
+        if re.search(r"was the message|: the message →", effect):
+            assert "also received in" in step.heading, step
         if found := re.match(rf"`(.*)` is (true|false): (.*){_PLACE}", effect):
-            self.check_condition(step, steps, *found.groups())
+            self.check_operands(step, steps, found[1], found[3])
+            if not found[1].startswith("case "):
+                self.check_condition(step, steps, *found.groups())
+
+    def check_operands(self, step, steps, test, values):
+        """Each is in the test or in the node. A list of its changes skips no step that is shown."""
+        for name in re.findall(r"(?:^|; )(?:len\()?(\w+)\S* = ", values):
+            assert name == "self" or re.search(rf"\b{name}\b", test), (name, step)
+        for name, changes in re.findall(r"self\.(\w+) = [^;]* \(changed (in #[^;]*)\)", values):
+            named = list(map(int, re.findall(r"#(\d+)", changes)))
+            for other in steps:
+                is_between = other.node == step.node and named[0] < other.number < step.number
+                if is_between and re.search(rf"(?m)(^|; ){name}[\[:]", "\n".join(other.effects)):
+                    assert other.number in named, step
+            self.checked["changes"] += 1
 
     def check_promise(self, step, steps):
         """A promise that is shown with its vote reaches the leader before that proposes."""

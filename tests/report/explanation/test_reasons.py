@@ -4,6 +4,7 @@ import linecache
 import re
 from collections import Counter
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 from failures import assert_explained
@@ -13,6 +14,8 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
+from paxos_des.report.failure_text import failure_page
+from paxos_des.search.failures import Failure
 
 STARTER = {"nodes": {"acceptor": 3, "leader": 3}, "clients": 2, "requests": 4, "fsync": "0us"}
 STALL = {
@@ -23,8 +26,8 @@ CONFLICT = {"drop": 0.3, "duplicate": 0.2, "delay": "uniform 1ms 250ms", "horizo
 
 
 def checked_statements(run, text=None):
-    file = re.search(r"acceptor=(.*?):Acceptor", run.scenario.protocol)[1]
-    reader = Reader(run, Path(file).read_text(encoding="utf-8"))
+    starter = re.search(r"acceptor=(.*?):Acceptor", run.scenario.protocol)
+    reader = Reader(run, Path(starter[1] if starter else __file__).read_text(encoding="utf-8"))
     reader.read(text or run.explain())
     return reader.checked
 
@@ -45,6 +48,96 @@ def test_each_statement_about_a_generated_conflict_is_true():
     checked = sum(map(checked_statements, failing_runs("minority", CONFLICT)), Counter())
 
     assert {"cause", "sends", "outcome", "takes"} <= set(checked)
+
+
+class Offer(NamedTuple):
+    text: str = "long enough to be abbreviated"
+
+
+class LearnsRetries(Node):
+    """Learns each retry in a new slot, and answers only client-1, at its third attempt."""
+
+    def on_start(self):
+        self.log = []
+        self.start_process(self.listen())
+
+    def listen(self):
+        yield self.receive(Offer)
+        while True:
+            yield self.receive(Offer)
+
+    def on_request(self, request):
+        self.learned(len(self.log), request)
+        self.log.append(request)
+        self.send(self.nodes, Offer())
+        if request.client == "client-1" and self.log.count(request) >= 3:
+            self.reply(request)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_remarks_about_a_stall_are_true_if_it_is_busy_and_a_client_is_done(seed):
+    faults = [{"at": "1ms", "pause": "node-0", "duration": "1ms"}]
+    scenario = Scenario(
+        protocol=LearnsRetries, nodes=1, clients=2, requests=2, request_timeout="40ms", drop=0.05,
+        faults=faults, fsync="0us", liveness_deadline="1s", horizon="1100ms",
+    )  # fmt: skip
+    run = simulate(scenario, schedule=simulate(scenario, seed=seed).schedule)
+    checked = checked_statements(run)
+
+    assert {"last fault", "repeating nodes", "progress", "repeats"} <= set(checked)
+
+
+class CollectsEqualOffers(Node):
+    """node-0 changes its tally between two equal offers, and then forgets the first."""
+
+    def on_start(self):
+        self.offers = {}
+        self.set_timer("go", {"node-0": 0.015}.get(self.name, int(self.name[-1]) / 100))
+        self.start_process(self.decide())
+
+    def on_timer(self, _):
+        if self.name == "node-0":
+            self.offers[self.name] = None
+        else:
+            self.send("node-0", Offer())
+
+    def decide(self):
+        if (yield from self.collect(3)):
+            del self.offers["node-1"]
+            assert len(self.offers) == 3
+
+    def collect(self, needed):
+        while len(self.offers) < needed:
+            sender, offer = yield self.receive(Offer)
+            self.offers[sender] = offer
+        return True
+
+
+def test_a_condition_has_only_its_own_values_and_skips_none_of_their_changes():
+    keys = {"nodes": 3, "requests": 0, "stop_when": "horizon", "horizon": "1s", "delay": "1ms"}
+    run = simulate(Scenario(protocol=CollectsEqualOffers, **keys))
+
+    assert "changes" in checked_statements(run)
+    assert "del offers['node-1'] (was Offer(" in run.explain()
+
+
+def test_all_counts_the_requests_that_a_fault_adds():
+    faults = [{"at": "1s", "leave": "node-1", "state": "crash"}]
+    keys = {"nodes": 3, "requests": 1, "liveness_deadline": "1s", "horizon": "3s"}
+    run = simulate(
+        Scenario(protocol=AnswersOnce, faults=faults, stop_when="horizon", **keys), seed=0
+    )
+    whole = failure_page(Failure.of(run.scenario, run.schedule, "liveness"), "stuck.json")
+
+    assert run.stats.answered + run.stats.unanswered == 2
+    assert "requests" in checked_statements(run)
+    assert "requests" in checked_statements(run, whole)
+
+
+class AnswersOnce(Node):
+    def on_request(self, request):
+        if self.now < 1:
+            self.reply(request)
 
 
 def summary_of(name, check):

@@ -50,6 +50,13 @@ def test_it_says_who_waits_where_since_when_and_what_is_kept(seed):
     assert "queues it in the inbox" in text
 
 
+def test_a_wait_is_named_if_its_request_comes_long_after_the_start():
+    faults = [{"at": "3s", "request": "client-0"}]
+    run = run_of(Stuck, requests=0, request_timeout="50ms", faults=faults, horizon="5s")
+
+    assert "serve waits for Ack" in run.explain()
+
+
 def test_a_node_that_is_down_waits_for_nothing():
     faults = [{"at": "400ms", "crash": "node-1"}]
     text = run_of(Stuck, request_timeout="50ms", faults=faults, disks="on").explain()
