@@ -205,8 +205,21 @@ class LateTimeout(WithCondition):
         return self.env.timeout(LEASE - self.env.now)
 
 
-@pytest.mark.parametrize("holder", [LateReceive, LateTimeout])
-def test_waiting_for_a_past_deadline_gets_advice(holder):
-    run, _ = run_of(holder, [pause(40, 80)], (swap(),))
+class LateEnvReceive(LateReceive, WithEnvReceive):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("holder", "careful"), [(LateReceive, WithReceive), (LateEnvReceive, WithEnvReceive)]
+)
+def test_a_receive_whose_deadline_has_passed_during_the_pause_times_out(holder, careful):
+    run, seen = run_of(holder, [pause(40, 80)], (swap(),))
+
+    assert run.first_violation is None
+    assert seen == run_of(careful, [pause(40, 80)], (swap(),))[1]
+
+
+def test_a_timeout_for_a_past_deadline_gets_advice():
+    run, _ = run_of(LateTimeout, [pause(40, 80)], (swap(),))
 
     assert "max(0, …)" in run.first_violation.advice

@@ -97,7 +97,7 @@ class Inbox:
         if self._kept and (received := self.take(wanted)):
             return received
         if wanted.timeout is not None:
-            Node.set_timer(self._node, timer, timeout_seconds(wanted.timeout))
+            Node.set_timer(self._node, timer, timeout_seconds(wanted.timeout, self._roster))
         self.waiting[timer] = wanted, resume
         return None
 
@@ -165,7 +165,8 @@ class Inbox:
                 return
 
 
-def timeout_seconds(seconds: object) -> float:
+def timeout_seconds(seconds: object, roster: Roster) -> float:
+    """Check the timeout of a `receive`. A deadline that has passed during a pause is due now."""
     if not isinstance(seconds, (int, float)) or not -inf < seconds < inf:
         refuse_argument("receive", "a timeout in seconds", seconds)
-    return seconds
+    return max(seconds, 0) if roster.has_overdue_timers else seconds

@@ -59,8 +59,8 @@ class Receives:
             inbox.note_wanted(receive)
         self.new[id(receive)] = receive
         if receive.timeout is not None:
-            delay = timeout_seconds(receive.timeout) * receive.env.units_per_second
-            expiry = receive.expiry = _Expiry(receive.env, delay)
+            seconds = timeout_seconds(receive.timeout, self._runtime.roster)
+            expiry = receive.expiry = _Expiry(receive.env, seconds * receive.env.units_per_second)
             expiry.callbacks.append(partial(self._expire, receive))
 
     def note_yielded(self, event: Event) -> None:

@@ -117,7 +117,7 @@ def test_a_reused_ballot_or_nonce_fails(name):
 
 @pytest.mark.parametrize(
     "keys",
-    [{}, {"duplicate": 0}, {"nodes": 5, "drop": 0.05}, {"delay": "uniform 1ms 40ms"}],
+    [{}, {"duplicate": 0}, {"nodes": 5, "drop": 0.05}, {"delay": "uniform 1ms 200ms"}],
     ids=str,
 )
 def test_a_correct_protocol_passes_runs_that_its_scenario_allows(keys):
