@@ -10,7 +10,7 @@ import msgspec
 from experiments.planted.mistakes import EXPERIMENTS, PROTOCOLS, mistakes_of
 
 CACHE = EXPERIMENTS.parent / ".cache" / "detection"
-Group = Literal["hard", "easy", "liveness", "built-in"]
+Group = Literal["hard", "easy", "liveness", "shapes", "built-in"]
 GROUPS = get_args(Group)
 
 

@@ -45,6 +45,6 @@ def proof_of(bug: Bug) -> Proof:
         return Proof.of(Failure.load(schedule_path(bug.name)))
     if (script := PROOFS / f"{bug.name}.toml").exists():
         keys = tomllib.loads(script.read_text(encoding="utf-8"))
-        return Proof(keys, seed=keys.pop("seed", None))
+        return Proof(keys, keys.pop("schedule", []), keys.pop("seed", None))
     saved = (PROOFS / f"{bug.name}.json.xz").read_bytes()
     return msgspec.json.decode(lzma.decompress(saved), type=Proof)
