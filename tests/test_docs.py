@@ -193,7 +193,8 @@ def test_the_reference_has_the_help_of_every_command() -> None:
 
 
 @pytest.mark.parametrize(
-    "page", ["scenarios-and-faults.md", "load.md", "reference/scenarios.md", "fault-model.md"]
+    "page",
+    ["scenarios-and-faults.md", "load.md", "reference/scenarios.md", "fault-model.md", "limits.md"],
 )
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
     assert blocks("toml", DOCS[page])

@@ -20,7 +20,8 @@ For a custom protocol:
 - `duplicate = 0`, ordered links, a script or `liveness_deadline` disables the redelivery of an old
   reply just after a new request.
 - `drop = 0`, a constant `delay`, ordered links, a script, `nemesis` or `liveness_deadline` disables
-  runs that hide the first node to learn a value, and deliver the held messages later.
+  runs that hide the first node to learn a value, and deliver the held messages later. Such keys
+  also disable runs in which a restarted node gets the answers to its earlier questions.
 - `drop = 0`, ordered links, `links` or `faults` disables log gaps: one proposal is lost, a later
   one arrives, and the leader fails.
 
