@@ -49,6 +49,14 @@ def test_a_long_pause_gives_a_stale_read_that_is_possible_and_can_be_saved(tmp_p
     assert replay_failure(Failure.load(tmp_path / "failure.json", trust=True)).has_same_digest
 
 
+def test_long_pauses_leave_requests_for_later_if_several_are_in_flight():
+    scenario = Unnamed(BUG.buggy_keys()["protocol"], {"max_in_flight": 4}).scenario()
+    search = StepFaults(scenario, CHECKS)
+
+    for seed in range(4):
+        assert search.try_pauses(seed).scenario.requests > 2 * 4 * scenario.clients
+
+
 def test_long_pauses_do_not_blame_a_lease_that_reads_the_clock():
     search = StepFaults(searched(BUG.twin_keys()), CHECKS)
 
