@@ -10,7 +10,7 @@ from drawn_commands import draw_scenario, draws
 from shell import in_process
 
 from experiments.raft.raft import Raft
-from paxos_des import Scenario, simulate
+from paxos_des import Node, Scenario, simulate
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.untried import LEADER
 
@@ -76,6 +76,22 @@ def test_more_seeds_are_no_advice_for_a_protocol_that_is_stuck_with_its_first_le
 
     (sentence,) = (one for one in report.not_tried if "changes of leader" in one)
     assert ("More seeds" in sentence) == (not stuck)
+
+
+class Chatter(Node):
+    def run(self):
+        for _ in range(20):
+            self.send(self.peers, "hello")
+            yield self.sleep(0.1)
+
+    def on_message(self, *_):
+        pass
+
+
+def test_more_seeds_are_no_advice_for_a_deadline_that_no_client_waits_for():
+    report = fuzz(seeds=24, protocol=Chatter, ignore="all")
+
+    assert "lasting faults under a deadline: none occurred" in report.not_tried
 
 
 @pytest.mark.sampled(every=2)
