@@ -13,6 +13,7 @@ from operator import attrgetter
 from typing import TypeVar
 
 from paxos_des.scenario.faults import Fault
+from paxos_des.search.failures import fault_of
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import Schedule, without_faults
 from paxos_des.sim.choices import Choice
@@ -42,6 +43,20 @@ def remove_faults(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
             without_faults(failing.scenario, failing.schedule, part)
         ),
     )
+
+
+def remove_crashes(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Remove all crashes of the schedule together, or all but one.
+
+    If the effects of some crashes cancel out, none of them can be removed alone. `ddmin` misses
+    most such groups, because it only removes adjacent overrides together.
+    """
+    scenario, schedule = failing.scenario, failing.schedule
+    crashes = tuple(one for one in schedule if (fault := fault_of(one)) and fault.kind == "crash")
+    if len(crashes) <= 1:
+        return failing
+    parts = [crashes, *(without(crashes, [kept]) for kept in crashes)]
+    return oracle.first_failing((scenario, without(schedule, part)) for part in parts) or failing
 
 
 def latest_faults_first(failing: FailingSchedule) -> list[Fault]:

@@ -23,8 +23,8 @@ from paxos_des.search.shrinking.scenario_passes import Schedule, with_end
 from paxos_des.sim.choices import Random
 
 RUNS_MAX = 200
-"""A call may take the events of one failing run for each override, up to so many runs. Removing the
-overrides one by one would take more."""
+"""A call may take the events of one failing run for every two overrides, up to so many runs.
+Removing the overrides one by one would take more."""
 _GAP_EVENTS = (25, 50, 100, 200)
 """The time between two faults is cut to what so many events of the failure take."""
 _SCATTERED_ONE_IN = 3
@@ -56,7 +56,7 @@ class StallResampler:
         first_us = min(map(_start_us, every), default=0)
         # Each number of faults gets an equal share of the events, so short runs are tried most.
         events_by_count = dict.fromkeys(_counts_up_to(len(faults) // 2), 0)
-        events_max = min(len(failing.schedule), RUNS_MAX) * failing.events
+        events_max = min(len(failing.schedule) // 2, RUNS_MAX) * failing.events
         while sum(events_by_count.values()) < events_max:
             count = min(events_by_count, key=events_by_count.__getitem__)
             events_before = oracle.events

@@ -23,7 +23,7 @@ from paxos_des.sim.delays import Constant, median_us
 from paxos_des.sim.fault_kinds import FaultKind
 
 EVENTS = 60_000
-"""Of all runs in one call of a pass."""
+"""Of all runs in one search for a shorter run."""
 
 
 class StepResampler:
@@ -88,15 +88,15 @@ class StepResampler:
 
     def shorten(self, failing: FailingSchedule) -> FailingSchedule:
         """Search for a run with fewer events: all later passes take less time with it."""
-        return self._search(failing, failing.events * 3 // 4)
+        return self._search(failing, failing.events * 3 // 4, EVENTS)
 
-    def resample(self, failing: FailingSchedule) -> FailingSchedule:
+    def resample(self, failing: FailingSchedule, budget: int) -> FailingSchedule:
         """Search for any other run that is not much longer. It may have more overrides."""
-        return self._search(failing, max(failing.events * 5 // 4, 2 * LONG))
+        return self._search(failing, max(failing.events * 5 // 4, 2 * LONG), budget)
 
-    def _search(self, failing: FailingSchedule, events_max: int) -> FailingSchedule:
-        """Return the shortest of the failing runs that are found; `failing` if there is none."""
-        ends_at = self._oracle.events + EVENTS
+    def _search(self, failing: FailingSchedule, events_max: int, budget: int) -> FailingSchedule:
+        """Return the shortest failing run found within `budget` events, or else `failing`."""
+        ends_at = self._oracle.events + budget
         while self.kinds and self._oracle.events < ends_at and events_max > LONG:
             if found := self._run(events_max):
                 failing, events_max = found, found.events * 3 // 4

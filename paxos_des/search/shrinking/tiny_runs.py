@@ -27,6 +27,8 @@ from paxos_des.search.shrinking.scenario_passes import NO_DISKS, Schedule
 
 EVENTS = 3_500
 """What the pass may take for each override that it can save, up to half of the work so far."""
+EVENTS_MAX = 8_000
+"""The limit for one call. If any tiny run fails, it is usually one of the first."""
 
 
 def only_loses_or_delays(failing: FailingSchedule) -> bool:
@@ -46,7 +48,8 @@ def try_tiny_runs(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     given = as_searched(oracle.failure).scenario
     if given.nemesis is None or given.faults or oracle.fairness or not failing.size:
         return failing
-    ends_at = oracle.events + max(EVENTS, min((failing.size - 1) * EVENTS, oracle.events // 2))
+    budget = min((failing.size - 1) * EVENTS, oracle.events // 2, EVENTS_MAX)
+    ends_at = oracle.events + max(EVENTS, budget)
     with suppress(ScenarioError):
         for scenario, schedule in _runs(oracle, given, given.nemesis):
             if found := oracle.still_fails(scenario, schedule, LONG):

@@ -8,12 +8,13 @@ import pytest
 from failures import removable
 
 from paxos_des import Node, Scenario
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.cluster.run import simulate
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.scenario.faults import Fault
-from paxos_des.search.failures import Failure
-from paxos_des.search.shrinking.ddmin import remove_faults
+from paxos_des.search.failures import Failure, fault_of
+from paxos_des.search.shrinking.ddmin import ddmin, remove_faults
 from paxos_des.search.shrinking.oracle import Oracle
 from paxos_des.search.shrinking.pass_order import Shrinker
 from paxos_des.search.shrinking.shrink import shrink
@@ -108,3 +109,31 @@ def test_rounding_does_not_make_a_needless_override_necessary():
     Shrinker(oracle)._polish()
 
     assert [override.key for override in oracle.best.schedule] == [slow.key]
+
+
+class Rotating(Node):
+    """Each restart moves it to the next of three buffers, and the second buffer is broken."""
+
+    def on_start(self):
+        self.storage["restarts"] = self.storage.get("restarts", -1) + 1
+        self.set_timer("use the buffer", 0.5)
+
+    def on_timer(self, _):
+        assert self.storage["restarts"] % 3 != 1
+
+
+def test_crashes_that_cannot_be_removed_alone_are_removed_together():
+    scenario = Scenario(
+        protocol=Rotating, nodes=1, requests=0, disks="on", stop_when="horizon", horizon="1s"
+    )
+    crashes = [
+        Fault(ms * 1_000, "crash", ("node-0",), duration_us=1_000) for ms in (20, 50, 100, 200)
+    ]
+    schedule = tuple(injection(number, one.to_text()) for number, one in enumerate(crashes, 1))
+    oracle = Oracle(Failure.of(scenario, schedule, "no-exceptions"))
+    assert ddmin(oracle, oracle.best).size == 4
+
+    Shrinker(oracle)._polish()
+
+    assert [fault_of(override).kind for override in oracle.best.schedule] == ["crash"]
+    assert oracle.statistics["crashes"].removed == 3
