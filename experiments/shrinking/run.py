@@ -10,8 +10,9 @@ older version first, and give both the same `--corpus`.
 A pass is kept only if removing it (`--without`, or `--each` for several in turn) worsens the corpus
 or a case in `tests/search`. Those tests cover what the corpus lacks: more stalls, a very busy run
 for `events` (`busy_failure` in `test_timed_script.py`), long scripts for `script`
-(`test_long_scripts.py`), and cases that need `short runs` and `other seeds` (`test_shrinking.py`).
-The `numbers` pass simplifies the scenario without changing the size.
+(`test_long_scripts.py`), and cases that need `short runs` and `other seeds` (`test_shrinking.py`)
+or `crashes` (`test_removable.py`). The `numbers` pass simplifies the scenario without changing the
+size.
 """
 # ruff: noqa: T201 - a script prints
 
