@@ -219,6 +219,37 @@ def test_a_receive_whose_deadline_has_passed_during_the_pause_times_out(holder, 
     assert seen == run_of(careful, [pause(40, 80)], (swap(),))[1]
 
 
+class LateTimer(WithTimer):
+    def on_message(self, sender, message):
+        if self.now < 0.0801:
+            self.set_timer("lease", LEASE - self.now)
+
+
+class LateSleep(Holder):
+    def run(self):
+        while self.now < LEASE:
+            yield self.receive(timeout=LEASE - self.now)
+        yield self.sleep(LEASE - self.now)
+        self.see("end")
+        while True:
+            yield self.receive()
+
+    on_message = Node.on_message
+
+
+class LateEnvSleep(LateSleep):
+    def on_start(self):
+        self.env.process(self.run())
+
+
+@pytest.mark.parametrize("holder", [LateTimer, LateSleep, LateEnvSleep])
+def test_a_wait_whose_deadline_has_passed_during_the_pause_ends_at_once(holder):
+    run, seen = run_of(holder, [pause(40, 80)], (swap(),))
+
+    assert run.first_violation is None
+    assert at(seen, 80) == ["end"]
+
+
 def test_a_timeout_for_a_past_deadline_gets_advice():
     run, _ = run_of(LateTimeout, [pause(40, 80)], (swap(),))
 

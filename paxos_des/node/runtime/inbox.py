@@ -166,7 +166,6 @@ class Inbox:
 
 
 def timeout_seconds(seconds: object, roster: Roster) -> float:
-    """Check the timeout of a `receive`. A deadline that has passed during a pause is due now."""
     if not isinstance(seconds, (int, float)) or not -inf < seconds < inf:
         refuse_argument("receive", "a timeout in seconds", seconds)
     return max(seconds, 0) if roster.has_overdue_timers else seconds
