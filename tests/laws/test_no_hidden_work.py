@@ -59,7 +59,7 @@ def test_more_generated_scenarios_allow_no_further_situation(protocol, monkeypat
 def test_took_includes_the_work_after_the_search(monkeypatch):
     clock = Mock(return_value=100)
 
-    def slow_advice(*_):
+    def slow_advice(*_, **__):
         clock.return_value += 7
         return []
 

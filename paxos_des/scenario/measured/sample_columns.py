@@ -1,7 +1,7 @@
 """The rule for the columns of measured times: what their headings and their numbers say.
 
 A heading such as `n` or `count` is found in histograms, and in logs of single times. So the rule
-also asks whether the numbers can be weights.
+also asks whether the numbers can be weights. The reference lists the headings.
 
 - If a timestamp or sequence number column (kind *log*) varies, only a percentile column can supply
   weights.
