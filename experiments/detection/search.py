@@ -27,6 +27,8 @@ from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 
 SEEDS_APART = 1_000_000
 """The distance between the first seeds of two searches."""
+LEAST_S = 1e-4
+"""The least time of a run. A coarse CPU clock can give 0, and rates divide by it."""
 OVERRUN = 2
 """A search or a shrinker is interrupted in the middle of a run at this multiple of its limit."""
 
@@ -136,7 +138,7 @@ def _measure(job: Job, worker: Worker) -> tuple[Result, Attempt | None]:
         attempt, kind = with_kind(attempt_seed, seed)
         end_s = time.process_time()
         has_failed = bool(attempt.violation or (job.counts_stuck and attempt.stall))
-        result.samples.append(Sample(kind, end_s - start_s, has_failed))
+        result.samples.append(Sample(kind, max(end_s - start_s, LEAST_S), has_failed))
         if (has_failed and not failures) or (attempt.stall and first is None and not job.twin):
             first = attempt
             result.first_s, result.first_seeds = end_s - began_s, seed - job.first_seed + 1
@@ -153,7 +155,7 @@ def _measure(job: Job, worker: Worker) -> tuple[Result, Attempt | None]:
         interrupted_after(OVERRUN * job.seconds) as interrupts,
     ):
         worker.try_seeds(range(job.first_seed, job.first_seed + job.seeds))
-    result.cpu_s, result.has_overrun = time.process_time() - began_s, bool(interrupts)
+    result.cpu_s, result.has_overrun = max(time.process_time() - began_s, LEAST_S), bool(interrupts)
     return result, first
 
 
