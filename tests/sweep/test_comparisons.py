@@ -94,6 +94,7 @@ def swept(way, fixed, varied, folder):
         return sweep(**read_plan(file), **brief)
     options = [*(f"--set={one}" for one in fixed), *(f"--vary={one}" for one in lists)]
     options += ["--replications=1", "--deadline=10ms", "--jobs=1", f"--out={folder}"]
+    options += ["--ignore=no-contact", "--ignore=nothing-learned"]  # `Echo` only answers clients
     assert in_process("sweep", *options)[::2] == (0, "")
     return load_table(folder / "table.parquet")
 

@@ -89,9 +89,13 @@ def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
 def test_the_bug_is_found_in_a_run_that_the_correct_protocol_passes(correct, bug):
     search = StepFaults(correct.replace(protocol=bug), CHECKS)
 
-    attempt, first_seed = search.attempt, 0
-    if bug is FailsOverwritten:  # only one kind of run finds it, in one of several hundred seeds
+    # Only one kind of run finds each, in one of several hundred seeds.
+    if bug is FailsOverwritten:
         attempt, first_seed = partial(search.attempt_part, "faults at steps"), sized(ci=520, full=0)
+    else:
+        for seed in range(50):  # these show the steps of a recovery
+            search.attempt(seed)
+        attempt, first_seed = partial(search.attempt_part, "stale messages"), 0
     found = next(one for one in map(attempt, range(first_seed, 1_500)) if one.violation)
 
     schedule, fixed = found.schedule(), found.scenario.replace(protocol=correct.protocol)

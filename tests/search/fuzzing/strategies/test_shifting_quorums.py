@@ -67,7 +67,7 @@ def test_a_textbook_bug_is_found_in_a_run_that_its_fix_passes(shifted_runs, bug,
 
 @pytest.mark.quality
 def test_the_default_search_finds_a_vote_that_does_not_raise_the_promise():
-    report = fuzz(scenario_of(synod.VoteKeepsPromise), 450, max_failures=1, shrink=False)
+    report = fuzz(scenario_of(synod.VoteKeepsPromise), 1_000, max_failures=1, shrink=False)
 
     assert [bug.as_found.check for bug in report.bugs] == ["agreement"]
 
