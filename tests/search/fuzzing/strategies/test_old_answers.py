@@ -136,4 +136,7 @@ def test_a_correct_protocol_passes_runs_that_its_scenario_allows(keys):
 
 @pytest.mark.parametrize("keys", [{}, {"drop": 0}, {"nemesis.kinds": ["partition"]}], ids=str)
 def test_the_runs_need_losses_and_crashes(keys):
-    assert ("old answers" in search_of(Counter, **keys).parts()) == (not keys)
+    own = Unnamed(Counter, {}).scenario()
+    scenario = own.replace(**keys).with_given_keys(own.given_keys)
+
+    assert ("old answers" in StepFaults(scenario, CHECKS).parts()) == (not keys)
