@@ -2,6 +2,7 @@
 
 import json
 import sys
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -106,6 +107,29 @@ def test_a_path_may_leave_the_current_folder_only_within_a_project(tmp_path):
     assert not MARK.exists()
     (tmp_path / "pyproject.toml").touch()
     assert in_process("replay", "named.json")[0] == 1
+
+
+@pytest.mark.parametrize("as_class", [False, True])
+@pytest.mark.parametrize("start", ["..", "{}"])
+def test_a_class_in_use_needs_no_trust_under_another_path(start, as_class, tmp_path, monkeypatch):
+    for folder in ("used", "unused"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "guest.py").write_text(GUEST)
+    with monkeypatch.context() as patch:
+        patch.chdir(tmp_path / "used")
+        if as_class:
+            patch.syspath_prepend(tmp_path / "used")
+            monkeypatch.delitem(sys.modules, "guest", raising=False)
+        kind = import_module("guest").Guest if as_class else "guest.py:Guest"
+        (kind,) = Scenario(protocol=kind).definition.classes
+    start = start.format(tmp_path)
+
+    failure = Failure.load(naming(f"{start}/used/guest.py:Guest"))
+
+    assert failure.scenario.definition.classes == (kind,)
+    with pytest.raises(ValueError, match="outside your project"):
+        Failure.load(naming(f"{start}/unused/guest.py:Guest"))
+    assert not MARK.exists()
 
 
 @pytest.mark.parametrize(
