@@ -6,6 +6,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from auditor import breaches
 from failures import removable
 from shell import in_process
 from sizes import one_per_check, sized
@@ -21,6 +22,7 @@ from paxos_des.paxos.mutants.learner_bugs import CumulativeLeader, InOrderAccept
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 from paxos_des.scenario.protocols import registered
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.possible_runs import why_impossible
 
 ABOVE_LEAST = 2
 """A causal core may have so many events more than the smallest known one without a reason."""
@@ -114,6 +116,17 @@ def test_every_schedule_replays_to_its_digest_and_violates_its_check(
         assert run.verdicts[failure.check] == "violated", name
         assert run.digest == failure.digest, name
         assert not run.unused_overrides, name
+
+
+def test_every_schedule_is_one_that_its_scenario_allows(
+    failures: dict[str, Failure], tmp_path: Path
+) -> None:
+    for name, failure in failures.items():
+        failure.replay("trace").trace.save(trace := tmp_path / "run.jsonl")
+
+        assert why_impossible(failure.scenario, failure.schedule, has_any_timing=True) is None, name
+        assert breaches(trace, has_any_timing=True) == [], name
+        assert not failure.is_edited, name
 
 
 @pytest.mark.smoke
