@@ -7,15 +7,17 @@ import py_compile
 import subprocess
 import sys
 import warnings
-from importlib.machinery import SourceFileLoader
+from importlib.machinery import PathFinder, SourceFileLoader
 from pathlib import Path
 from random import Random
+from unittest.mock import patch
 
 import pytest
 from projects import CODE, CODES, project, write  # noqa: F401 - a fixture
 from sizes import sized
 
 from paxos_des import Scenario, simulate
+from paxos_des.scenario import loaded_code
 from paxos_des.support.dependencies import DEPENDENCIES
 from paxos_des.support.reachable_code import code_of
 from paxos_des.support.text import InputWarning
@@ -240,6 +242,58 @@ def test_a_library_keeps_its_loader_and_its_bytecode(importer, is_copy, monkeypa
     assert outcome("solo.py") == ("ok", [])
     assert type(sys.modules["cord"].__loader__) is SourceFileLoader
     assert ("cord.py" in compiled, cached.read_bytes()) == (False, content)
+
+
+LIBRARY_SIZE = 40
+
+
+def protocol_with_library(way):
+    """Run and return a protocol that uses a library whose modules import all earlier ones."""
+    lines = [f"import kit.part{number}\n" for number in range(LIBRARY_SIZE)]
+    for number in range(LIBRARY_SIZE):
+        write(f"libs/kit/part{number}.py", "".join(lines[:number]) + IS_SAFE["ok"])
+    write("libs/kit/__init__.py")
+    write("solo.py", lines[-1] + CODES["ok"])
+    sys.path += str(Path.cwd()), str(Path("libs").resolve())
+    protocol = importlib.import_module("solo").Member if way == "class" else way
+    assert outcome(protocol) == ("ok", [])
+    return protocol
+
+
+@pytest.mark.parametrize("way", ["solo.py", "solo:Member", "class"])
+def test_later_calls_do_little_work_for_each_module_of_a_library(way, monkeypatch):
+    monkeypatch.setattr(loaded_code, "_TIMESTAMP_RESOLUTION_S", -1)  # no file is recent
+    protocol = protocol_with_library(way)
+
+    with (
+        patch.object(loaded_code, "bytes_in", wraps=loaded_code.bytes_in) as read,
+        patch.object(loaded_code, "module_source", wraps=loaded_code.module_source) as visit,
+        patch.object(PathFinder, "find_spec", wraps=PathFinder.find_spec) as search,
+    ):
+        assert outcome(protocol) == ("ok", [])
+
+    assert not read.called or sys.platform == "win32"
+    assert visit.call_count < 10 * LIBRARY_SIZE  # there are twice as many imports
+    assert search.call_count < LIBRARY_SIZE / 2
+
+
+@pytest.mark.parametrize("way", ["solo.py", "solo:Member", "class"])
+@pytest.mark.parametrize("is_in_same_tick", [False, True])
+def test_an_edit_of_a_library_is_noticed_although_it_keeps_size_and_time(
+    way, is_in_same_tick, monkeypatch
+):
+    monkeypatch.setattr(loaded_code, "_TIMESTAMP_RESOLUTION_S", 3_600 if is_in_same_tick else -1)
+    protocol, stat = protocol_with_library(way), Path.stat
+    file = Path(f"libs/kit/part{Random(way).randrange(LIBRARY_SIZE)}.py").resolve()  # noqa: S311
+    before = file.stat()
+    write(file, file.read_text().replace(*IS_SAFE.values()))
+    os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
+    if is_in_same_tick:  # even `st_ctime` stays
+        monkeypatch.setattr(
+            Path, "stat", lambda path, **options: before if path == file else stat(path, **options)
+        )
+
+    assert f"{file.name} changed" in outcome(protocol)[1][0]
 
 
 @pytest.mark.parametrize("folder", ["mine", "my-packages"])
