@@ -64,9 +64,7 @@ class TrailWriter(StepWriter):
             read = *self._read_later(call), *(place.path for place in call.code.places())
             return is_plain and update.path in read
         if call in trail.votes or (call in trail.held and not self._reader.voters):
-            in_memory = (one for one in call.state_updates if one.keys and not one.is_stored)
-            is_copy = update.is_stored and any(is_same(one.new, update.new) for one in in_memory)
-            if is_copy or self._reader.acceptors:
+            if self._reader.acceptors:
                 return False
             is_stored = update.is_stored or stored_name(update.path[0]) in call.after
             return is_stored or self._subject.is_about(update)

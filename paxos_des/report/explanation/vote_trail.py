@@ -123,9 +123,6 @@ class VoteTrail:
         later_voters = {vote.node for vote in later.votes}
         vote = max(earlier.votes, key=lambda it: (it.node in promisers, it.node in later_voters))
         self.votes = [vote, *sorted(later.votes, key=lambda it: it.node != vote.node)[:1]]
-        for held in filter(None, self.held.values()):
-            if held.node == vote.node and not is_same(held.message, vote.message):
-                self.votes.append(held)  # it has replaced that vote
         self.senders = [*later.promises, *later.phase_1_end, later.proposal]
         self.proposing = later.phase_1_end or [later.proposal]
         if promisers.isdisjoint(promise.node for promise in earlier.promises):
