@@ -6,13 +6,14 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import printable
 from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.trail_text import TrailWriter
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.layout import wrap_line
-from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.story.story import Story
@@ -24,8 +25,12 @@ from paxos_des.sim.link_words import join_names
 COLUMNS = 110
 _FAULTS_MAX, _OVERRIDES_MAX = 12, 12
 """Of more faults, those shortly before a step are shown. Of more other overrides, none is."""
-_LOSSES_MIN = 3
-"""Fewer lost messages are listed one by one."""
+_SERIES_MIN = 3
+"""Fewer network faults are listed one by one."""
+_OF_NETWORK = {
+    "drop": ("lose", "message"), "duplicate": ("duplicate", "message"),
+    "partition": ("start", "partition"), "cut": ("start", "partition"),
+}  # fmt: skip
 _SHORT = 40
 """Effects of up to this many characters are easier to read again than to look up."""
 _TIMED = {
@@ -49,7 +54,8 @@ class Moment:
     line: str | None = None  # that raises the exception
     is_proof: bool = False
     override: int | None = None  # its index in the schedule
-    kind: str = ""  # of the override
+    kind: str = ""  # of the override, or of the fault that it injects
+    crashed: tuple[str, ...] = ()  # the nodes that the override crashes at once
 
     @property
     def is_override(self) -> bool:
@@ -73,27 +79,38 @@ def aligned_lines(moments: Sequence[Moment]) -> Iterator[str]:
         yield from moment.lines(label_width, time_width)
 
 
-def with_timing_collapsed(moments: Sequence[Moment]) -> Sequence[Moment]:
-    """Merge the overrides that only adjust timing, since the steps show when things happen."""
+def with_overrides_collapsed(moments: Sequence[Moment], *, has_network: bool) -> Sequence[Moment]:
+    """Merge the overrides that only adjust timing, since the steps show when things happen. With
+    `has_network`, add a series of network faults. Each step still says which messages it loses.
+    """
+    faults = [moment for moment in moments if has_network and moment.kind in _OF_NETWORK]
+    faults = faults if len(faults) >= _SERIES_MIN else []
     timing = [moment for moment in moments if moment.kind in _TIMED]
-    if len(timing) <= 1 or not any(moment.call for moment in moments):
+    series = [moment for moment in moments if moment in faults or moment in timing]
+    if len(series) <= 1 or not any(moment.call for moment in moments):
         return moments
+    actions = Counter(_OF_NETWORK[moment.kind] for moment in faults)
+    parts = [f"{verb} {pluralize(count, noun)}" for (verb, noun), count in actions.items()]
     counts = Counter(_TIMED[moment.kind] for moment in timing)
-    what = join_names([pluralize(count, noun) for noun, count in counts.items()])
-    return _collapsed(moments, timing, f"override: adjust the timing of {what}")
-
-
-def with_losses_collapsed(moments: Sequence[Moment]) -> Sequence[Moment]:
-    """Merge a series of lost messages. Each step still says which of its own are lost."""
-    losses = [moment for moment in moments if moment.kind == "drop"]
-    if len(losses) < _LOSSES_MIN:
-        return moments
-    return _collapsed(moments, losses, f"fault: lose {len(losses)} messages")
-
-
-def _collapsed(moments: Sequence[Moment], series: Sequence[Moment], text: str) -> list[Moment]:
-    merged = replace(series[0], texts=(f"{text} (`show --all`)",))
+    if nouns := [pluralize(count, noun) for noun, count in counts.items()]:
+        parts.append(f"adjust the timing of {join_names(nouns)}")
+    text = f"{'fault' if faults else 'override'}: {'; '.join(parts)} (`show --all`)"
+    merged = replace(series[0], texts=(text,))
     return [merged if one is series[0] else one for one in moments if one not in series[1:]]
+
+
+def with_crashes_merged(moments: Sequence[Moment]) -> list[Moment]:
+    """Mention a crash in the heading of its restart, if nothing is shown between them."""
+    result: list[Moment] = []
+    for moment in moments:
+        call, texts = moment.call, moment.texts
+        if call and call.kind == RESTART and call.previous and result:
+            above = result[-1]
+            if (above.crashed, above.time_us) == ((call.node,), call.previous.crash_us):
+                words = f" restarts after a crash at {format_duration(result.pop().time_us)}"
+                texts = texts[0].replace(" restarts", words, 1), *texts[1:]
+        result.append(replace(moment, texts=texts))
+    return result
 
 
 def without_repeated_effects(moments: Sequence[Moment]) -> list[Moment]:
@@ -171,11 +188,16 @@ def _of_step(story: Story, step: Step) -> Moment:
     if step.override in story.delayed:  # it follows the sending step
         sent, _ = story.delayed[step.override]
         at_us, row = story.entries[sent]["time_us"], min(story.row_of(sent) + 1, step.row)
-    kind = "" if step.override is None else story.run.overrides[step.override].key.kind
+    override = None if step.override is None else story.run.overrides[step.override]
+    fault = fault_of(override) if override else None
+    kind = fault.kind if fault else override.key.kind if override else ""
+    crashed = fault.nodes if fault and (kind, fault.when) == ("crash", "now") else ()
     violation, label = story.run.first_violation, step.kind
     if violation and violation.check in deadline_checks(story.run.scenario):
         label = "override" if kind in ("drop", "duplicate") else label  # no deadline starts anew
-    return Moment(at_us, row, (f"{label}: {text}",), override=step.override, kind=kind)
+    return Moment(
+        at_us, row, (f"{label}: {text}",), override=step.override, kind=kind, crashed=crashed
+    )
 
 
 def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:

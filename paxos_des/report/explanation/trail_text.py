@@ -6,7 +6,7 @@ from paxos_des.checks.values import describe_ballot
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.differences import Update, describe_path, value_at
 from paxos_des.report.explanation.findings import Findings
-from paxos_des.report.explanation.step_text import StepWriter
+from paxos_des.report.explanation.step_text import StepWriter, is_in_queue
 from paxos_des.report.explanation.vote_trail import VoteTrail, reports_before
 from paxos_des.report.snapshots import ABSENT, is_same, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
@@ -58,7 +58,7 @@ class TrailWriter(StepWriter):
         trail = self._trail
         if call not in trail.calls or update.direction < 0:
             is_reset = call.kind == RESTART and not isinstance(update.old, list | dict | frozenset)
-            return is_reset or self._subject.is_loss(update)
+            return (is_reset or self._subject.is_loss(update)) and not is_in_queue(call, update)
         if call in trail.setters and call not in trail.votes:
             is_plain = not isinstance(update.new, list | dict | frozenset)
             read = *self._read_later(call), *(place.path for place in call.code.places())

@@ -10,7 +10,8 @@ back from the step that first learns it, through the responses that this step co
 the built-in Paxos end the run at the proposal, so there is no fourth step.
 
 An acceptor that breaks a promise needs less: its two reports, the step that set the state which it
-tests, and the late message.
+tests, and the late message. A leader that sends two values in one ballot needs no acceptor's
+mistake, so its own steps lead straight to the second vote.
 """
 
 from collections.abc import Iterator, Sequence
@@ -61,6 +62,7 @@ class VoteTrail:
         self.setters: list[HandlerCall] = []  # the steps whose ballots a later one reads
         self.variables: set[str] = set()  # of processes, if the setters keep a ballot there
         self.proposing: list[HandlerCall] = []  # ends phase 1, or else proposes the later value
+        self.reuses_ballot = False  # one leader sends both values in the same ballot
         made = reports_before(story, "PromiseMade", len(story.entries), story.violated_slot)
         self._promises = {story.recorder.owner(entry["index"]) for entry in made}
         entries = [story.entries[index] for index in sorted(violation.evidence)]
@@ -114,8 +116,11 @@ class VoteTrail:
 
     def _choose_steps(self, earlier: _Ballot, later: _Ballot, *, is_same_ballot: bool) -> None:
         """Of the earlier votes, show one whose acceptor should have stopped the later value."""
+        first, second = (self.slot_steps.ballots_in(one.proposal) for one in (earlier, later))
+        has_same_fields = bool(first) and first == second
         if is_same_ballot and earlier.proposal.node == later.proposal.node:
             later = later._replace(promises=[])  # no promise allows a leader a second value
+            self.reuses_ballot = has_same_fields and self._were_asked(earlier, later)
         for promise in later.promises:
             own = [vote for vote in self._votes if vote.node == promise.node]
             self.held[promise] = next((it for it in own[::-1] if it.number < promise.number), None)
@@ -123,6 +128,8 @@ class VoteTrail:
         later_voters = {vote.node for vote in later.votes}
         vote = max(earlier.votes, key=lambda it: (it.node in promisers, it.node in later_voters))
         self.votes = [vote, *sorted(later.votes, key=lambda it: it.node != vote.node)[:1]]
+        if self.reuses_ballot:  # the violation names the earlier votes
+            self.votes, earlier = self.votes[1:], earlier._replace(phase_1_end=[])
         self.senders = [*later.promises, *later.phase_1_end, later.proposal]
         self.proposing = later.phase_1_end or [later.proposal]
         if promisers.isdisjoint(promise.node for promise in earlier.promises):
@@ -132,8 +139,7 @@ class VoteTrail:
                 is_later = call.node == promise.node and call.number > promise.number
                 if is_later and promise not in call.earlier():
                     self.senders.append(promise)
-        first, second = (self.slot_steps.ballots_in(one.proposal) for one in (earlier, later))
-        if is_same_ballot or (first and first == second):
+        if is_same_ballot or has_same_fields:
             self.senders += earlier.opening, earlier.proposal, later.opening
             self.setters += earlier.opening, later.opening
         self.quorums = [
@@ -143,6 +149,12 @@ class VoteTrail:
             *later.learning,
         ]
         self.calls = [*self.votes, *self.senders, *earlier.learning, *later.learning]
+
+    def _were_asked(self, earlier: _Ballot, later: _Ballot) -> bool:
+        """Return whether two conflicting votes respond to different proposals for the slot."""
+        first, second = earlier.votes[0], later.votes[0]
+        are_for_slot = all(self.slot_steps.is_for_slot(it.message_id) for it in (first, second))
+        return are_for_slot and not is_same(first.message, second.message)
 
     def _of_votes(self, entries: Sequence[Entry]) -> _Ballot | None:
         """Follow some reported votes for one value in one ballot."""

@@ -13,6 +13,7 @@ from paxos_des import with_deliveries
 _UNITS_US = {"µs": 1, "ms": 1_000, "s": 1_000_000}
 _TIME = r"([\d.]+) (µs|ms|s)"
 _HEADING = re.compile(rf"#(\d+) +{_TIME}  (\S+) (?:← (\S+)  (?:the )?(\w*)|timer (.*?) fires)?")
+_TAKEN = r"(?:takes|, and) (\w+)\(ballot=(\(.*?\)).*? received in (#\d+(?:(?:,| and) #\d+)*)"
 _PLACE = r"  \(\w+\.py:(\d+)"
 
 
@@ -163,6 +164,13 @@ class Reader:
                 one["event"] == "send" and (one["node"], one["time_us"]) == (step.sender, sent_us)
                 for one in self.trace
             ), step
+        if found := re.search(rf"restarts after a crash at {_TIME}", step.heading):
+            crashes = (
+                it for it in self.trace if it["event"] == "crash" and it["node"] == step.node
+            )
+            last_us = max(it["time_us"] for it in crashes if it["time_us"] <= step.at_us)
+            assert last_us == microseconds(*found.groups()), step
+            self.checked["crash"] += 1
         if "also received in" in step.heading:
             assert min(at for at, _ in self.arrivals(step.node, step.kind)) <= step.at_us, step
             assert len(self.arrivals(step.node, step.kind)) > 1, step
@@ -203,21 +211,37 @@ class Reader:
             assert int(found[1]) in [one["slot"] for one in self.own(step, "learn")], step
         if found := re.match(r"votes for .* in slot (\d+)", effect):
             assert int(found[1]) in [one["what"].get("slot") for one in self.own(step, "emit")]
-        if found := re.match(r"takes (\w+)\(ballot=(\(.*?\)).* received in (.*)", effect):
-            ballot = list(ast.literal_eval(found[2]))
-            earlier = [
-                sent
-                for at_us, sent in self.arrivals(step.node, found[1])
-                if at_us <= step.at_us and list(sent["message"]["ballot"]) == ballot
-            ]
-            assert len(earlier) >= found[3].count("#"), step
-            self.checked["takes"] += 1
+        if effect.startswith("takes "):
+            self.check_taken(step, effect, steps)
         if re.search(r"was the message|: the message →", effect):
             assert "also received in" in step.heading, step
         if found := re.match(rf"`(.*)` is (true|false): (.*){_PLACE}", effect):
             self.check_operands(step, steps, found[1], found[3])
             if not found[1].startswith("case "):
                 self.check_condition(step, steps, *found.groups())
+
+    def check_taken(self, step, effect, steps):
+        """The messages have arrived, twice if duplicated, after the step that asked for them."""
+        listed, _, remark = effect.partition("  (in response to #")
+        asking = [it for it in steps if str(it.number) == re.match(r"\d*", remark)[0]]
+        for kind, ballot, numbers in re.findall(_TAKEN, listed):
+            earlier = [
+                sent
+                for at_us, sent in self.arrivals(step.node, kind)
+                if at_us <= step.at_us
+                if list(sent["message"]["ballot"]) == list(ast.literal_eval(ballot))
+            ]
+            for request in asking:
+                assert request.node == step.node, step
+                assert any(it.startswith("sends ") for it in request.effects), step
+                earlier = [sent for sent in earlier if sent["time_us"] >= request.at_us]
+                self.checked["response"] += 1
+            if "duplicated" in remark:
+                originals = Counter(sent.get("message_id", sent["index"]) for sent in earlier)
+                earlier = [index for index, count in originals.items() for _ in range(count - 1)]
+                self.checked["duplicated"] += 1
+            assert len(earlier) >= numbers.count("#"), step
+            self.checked["takes"] += 1
 
     def check_operands(self, step, steps, test, values):
         """Each is in the test or in the node. A list of its changes skips no step that is shown."""

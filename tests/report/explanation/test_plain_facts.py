@@ -137,7 +137,7 @@ class TakesLate(Node):
 
 
 def test_a_step_names_the_messages_that_it_takes_from_its_inbox():
-    taken = re.findall(r"takes Vote\(term=(\d)\) .* in #(\d)", run_of(TakesLate).explain())
+    taken = re.findall(r"Vote\(term=(\d)\)[^#\n]* in #(\d)", run_of(TakesLate).explain())
 
     assert taken == [("0", "3"), ("1", "4"), ("2", "5")]
 

@@ -3,8 +3,9 @@
 import linecache
 import re
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple
 
 import pytest
 from failures import assert_explained
@@ -185,11 +186,67 @@ def test_a_reused_ballot_shows_its_lines_and_the_old_responses_without_a_hint():
     chosen = re.compile(r"ballot: \(0, ''\) → \(1, 'leader-2'\)  \(\w+.py:\d+\)")
 
     assert chosen.search(steps[14])[0] == chosen.search(steps[81])[0]
-    assert re.search(r"ballot: \(1, 'leader-2'\) → \(0, ''\)  \(\w+.py:\d+\)", steps[65])
-    assert re.findall(r"takes (\w+).* in #(\d+)", steps[81]) == [
+    assert re.search(r"ballot: \(1, 'leader-2'\) → \(0, ''\)  \(\w+.py:\d+, ", steps[65])
+    assert steps[65].endswith("where storage['ballot'] is missing)")
+    assert re.findall(r"(?:takes|, and) (\w+).*? received in #(\d+)", steps[81]) == [
         ("Promise", "66"), ("Promise", "67"), ("Accepted", "68"),
     ]  # fmt: skip
+    assert re.findall(r"in response to (.*)\)", steps[81]) == ["#49; duplicated", "#56"]
     assert "Hint" not in str(told)
+    assert len(told.lines()) <= 30
+    assert {"crash", "response", "duplicated"} <= set(checked_statements(told.story.run, str(told)))
+
+
+def test_all_and_the_data_keep_the_faults_and_the_table_that_a_summary_omits():
+    told, _ = summary_of("ballot-not-stored", "ballots")
+    whole, data = str(replace(told, is_whole=True)), str(told.to_json())
+
+    assert "fault: start 3 partitions; duplicate 2 messages; adjust the timing" in str(told)
+    for words, count in (("fault: separate", 3), ("fault: duplicate", 2), ("fault: crash", 1)):
+        assert [text.count(words) for text in (str(told), whole, data)] == [0, count, count]
+    assert ("\nslot 0 " in str(told), "\nslot 0 " in whole) == (False, True)
+
+
+class Prepare(NamedTuple):
+    ballot: int
+
+
+class Proposal(NamedTuple):
+    ballot: int
+    slot: int
+    value: str
+
+
+class Proposes(Node):
+    params: ClassVar = {"second": []}
+
+    def run(self):
+        self.send("acceptor-0", Prepare(5))
+        yield self.receive(str)
+        for fields in ((5, 0, "x"), self.params["second"]):
+            self.send("acceptor-0", Proposal(*fields))
+            yield self.sleep(0.1)
+
+
+class ReportsOneBallot(Node):
+    def on_message(self, sender, message):
+        if isinstance(message, Prepare):
+            self.emit(PromiseMade(5))
+            self.send(sender, "promised")
+        else:
+            self.emit(VoteCast(0, 5, message.value))
+
+
+@pytest.mark.parametrize("second", [[5, 0, "y"], [6, 0, "y"], [5, 1, "y"]])
+def test_the_earlier_vote_is_omitted_only_if_the_acceptor_did_as_it_was_asked(second):
+    scenario = Scenario(
+        protocol={"acceptor": ReportsOneBallot, "leader": Proposes}, requests=0,
+        nodes={"acceptor": 1, "leader": 1}, params={"second": second},
+        stop_when="horizon", horizon="1s",
+    )  # fmt: skip
+    text = simulate(scenario, schedule=()).explain()
+
+    assert ("votes for x" in text) == (second != [5, 0, "y"])
 
 
 class KeepsPromiseInProcess(Node):
