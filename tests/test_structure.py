@@ -94,7 +94,7 @@ def test_the_framework_reads_no_setting_of_paxos() -> None:
     assert found == []
 
 
-@pytest.mark.sampled(every=7)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("name", [*Tools(), *Paxos.tools])
 def test_the_hooks_of_a_tool_can_be_imported_before_anything_else(name: str) -> None:
     code = f"import pkgutil; print(type(pkgutil.resolve_name({name!r})).__base__.__name__)"

@@ -255,7 +255,7 @@ class Misspelt(Leader):
         raise AssertionError(learned)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(
     ("words", "answer"),
     [

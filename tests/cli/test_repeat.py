@@ -349,7 +349,6 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
     )
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("scenario", [(), ("duel",)], ids=["default", "named"])
 def test_the_command_for_an_unknown_schedule_gives_that_schedule(scenario):
     arguments = (*scenario, "--set", "drop=0.6", "--set", "horizon=40ms", "--seeds", "3:40", *ONE)

@@ -60,7 +60,6 @@ def search(protocol, *options):
     )  # fmt: skip
 
 
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(
     ("protocol", "options", "expected", "reason"),
     [

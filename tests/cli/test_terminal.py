@@ -36,7 +36,6 @@ def test_output_uses_the_real_width_of_any_terminal(environment):
     assert 100 < max(map(len, lines)) <= 120
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("command", "code", "pages"),
     [

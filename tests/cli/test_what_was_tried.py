@@ -42,7 +42,6 @@ def _project(tmp_path, monkeypatch):
     Path("fragile.py").write_text(FRAGILE)
 
 
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("seconds", "late", "stuck"), [(2, 0, 0), (25, 1, 0), (10**9, 0, 1)])
 def test_a_missed_deadline_is_late_or_stuck(seconds, late, stuck):
     search = f"fuzz late.py --seeds 9 --jobs 1 --out out --set params.seconds={seconds}".split()

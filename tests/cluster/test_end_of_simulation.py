@@ -110,7 +110,6 @@ TOOLS = {
 }
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("kind", [Waits, Hosted])
 @pytest.mark.parametrize("tool", TOOLS)
 def test_an_interrupted_tool_leaves_no_node_to_the_garbage_collector(tool, kind, monkeypatch):

@@ -139,7 +139,6 @@ def test_a_seeded_run_and_its_observers_keep_their_own_numbers():
     assert [*numbers, np.random.rand()] == list(np.random.RandomState(7).rand(10))
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("draw", [*DRAWS, stats.norm.rvs, lambda: np.random.seed(1)])
 @pytest.mark.parametrize("base", [Racer, SeededRacer])
 @pytest.mark.parametrize("member", ["invariants", "eventually"])

@@ -197,7 +197,6 @@ def options(name):
 
 
 @pytest.mark.unbudgeted("main use")
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", ["Catches", "Storm"])
 def test_fuzz_stops_at_a_runaway_and_saves_a_failure_that_replays(name, tmp_path):
     code, _, told = in_process("fuzz", *options(name), "--seeds", "0:1000", "--out", str(tmp_path))

@@ -69,7 +69,7 @@ def test_a_module_that_never_was_is_not_found():
         import_module("paxos_des.fuzz.nothing")
 
 
-@pytest.mark.sampled(every=5)
+@pytest.mark.unbudgeted("release")
 @pytest.mark.parametrize(
     "program",
     [

@@ -87,7 +87,6 @@ def test_finalizers_have_no_effect_up_to_the_exit():
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     "source",
     [
@@ -177,7 +176,6 @@ OPENED = {
 }
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", OPENED)
 def test_a_database_from_before_the_run_is_not_changed(folder, name):
     write_shared(folder, OPENED[name])

@@ -291,7 +291,6 @@ def results_in_node(function, *packages):
     return results
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", CALLS)
 def test_a_stand_in_gives_the_result_of_the_real_function(name, tmp_path, monkeypatch):
     def call():

@@ -397,7 +397,6 @@ class Listens(Node):
 """
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", ["greets.py:Greets", "a=greets.py:Greets,b=greets.py:Listens"])
 def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name):
     Path("greets.py").write_text(TAKES_NO_REQUESTS, encoding="utf-8")

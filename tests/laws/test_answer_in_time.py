@@ -259,7 +259,6 @@ def test_a_run_of_a_search_ends_at_its_first_violation(keys):
     assert (failure.check, failure.time_us) == found
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("protocol", [RaisesAtStart, DisagreesAtStart])
 def test_a_violation_at_the_start_is_saved_and_shrunk_without_a_long_run(protocol, monkeypatch):
     ends_us, finish = [], Simulation.finish

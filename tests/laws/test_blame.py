@@ -44,7 +44,7 @@ def test_the_calls_are_of_all_methods_that_take_arguments():
     assert called == {name for name in taking if not name.startswith(("_", "on_"))}
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("call", CALLS)
 def test_an_argument_is_taken_or_refused_with_a_sentence(call):
     for value in drawn(VALUES, 8, call):

@@ -229,7 +229,6 @@ def test_a_user_can_say_that_progress_is_not_needed():
     assert (progress.stuck, progress.is_judged) == (None, False)
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("stuck", "is_stuck"), [([], True), ([1, 4, 8, 9, 15, 21, 22], False)])
 def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
     note = {"seeds": 25, "stuck": stuck, "undecided": []}

@@ -75,7 +75,7 @@ def test_an_option_of_another_command_is_traced_to_it(command):
     assert_refuses(f"belongs to run; {command} accepts --", in_process(command, "--twice"))
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(
     ("words", "file"), [("steady --plot a/o.svg", "a/o.svg"), ("--plot steady", "service.svg")]
 )

@@ -60,7 +60,6 @@ def test_correct_paxos_is_live_with_any_full_log(number):
         assert run.verdicts["liveness"] != "violated", (run, str(run))
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("stop_when", ["learned", "answered"])
 def test_each_run_of_duel_is_decided_by_whether_both_leaders_learn_in_time(stop_when):
     seen = set()

@@ -29,7 +29,7 @@ def _without_helper_module():
     sys.modules.pop("synod_front", None)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("name", EQUIVALENT)
 def test_a_refactoring_keeps_the_clients_and_the_verdict(name, tmp_path):

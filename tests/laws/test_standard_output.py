@@ -60,7 +60,6 @@ def test_an_output_that_cannot_be_printed_is_refused(command, option):
     assert_refuses("cannot go to standard output", said)
 
 
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("command", "option"), [one for one in OPTIONS if one[1] in PRINTED])
 def test_standard_output_gets_the_file_and_nothing_else(command, option):
     code, _, _ = in_process(command, *STARTS[command], option, "file")

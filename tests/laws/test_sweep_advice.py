@@ -492,7 +492,7 @@ def printed(options, out):
     return pd.read_parquet(document["table"]), " ".join(document["warnings"])
 
 
-@pytest.mark.sampled(every=5)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(
     "source", ["", "steady", "--scenario steady --plot", "{folder}/plan.toml", "{folder}/keys.toml"]
 )

@@ -41,7 +41,6 @@ def test_the_old_rules_break_that_law(seed):
     assert misses(drawn, seed) == []
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize(
     ("name", "keys", "within_ms", "count"),

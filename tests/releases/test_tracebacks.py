@@ -27,7 +27,6 @@ def edit(file, old, new):
     Path(file).write_text(text.replace(old, new), encoding="utf-8")
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("suffix", [".jsonl", ".json"])
 def test_an_old_file_opens_fully(name, suffix):

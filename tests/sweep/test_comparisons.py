@@ -99,7 +99,7 @@ def swept(way, fixed, varied, folder):
     return load_table(folder / "table.parquet")
 
 
-@pytest.mark.sampled(every=9)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize("way", ["keywords", "file", "plan", "options"])
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0].partition("=")[0])

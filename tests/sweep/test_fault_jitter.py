@@ -90,7 +90,6 @@ def test_the_mean_outage_of_a_simpy_protocol():
     assert_means(table, "no_answer_us", 900_000, 50_000)
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("keys", "does_start_move", "does_end_move"),
     [

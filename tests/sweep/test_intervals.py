@@ -239,7 +239,6 @@ def swept_shares(points, **keys):
     return table
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("runs", [5, 50])
 @pytest.mark.parametrize(
     ("keys", "dead", "least"),

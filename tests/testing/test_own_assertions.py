@@ -60,7 +60,6 @@ def _folder(tmp_path, monkeypatch):
     monkeypatch.setenv("PAXOS_DES_FAILURES", str(tmp_path))
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("check", [assert_live, fail])
 def test_the_shown_example_is_saved_with_a_page_and_commands(check, tmp_path):
     notes = notes_of(Mute, check)

@@ -63,7 +63,6 @@ def most_down(run):
     return max(counts.values())
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("protocol", "nodes", "kinds"),
     [(Leaderless, 3, KINDS), (Rotating, 3, ["crash"]), (Rotating, 5, KINDS)],

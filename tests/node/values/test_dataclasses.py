@@ -185,7 +185,6 @@ class Cached(Entry):
         return []
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("kind", "verdict"), [(Entry, "unknown"), (Declared, "violated"), (Cached, "ok")]
 )

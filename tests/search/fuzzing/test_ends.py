@@ -113,7 +113,6 @@ def test_a_continued_search_leaves_the_files_of_an_uninterrupted_one(tmp_path):
     assert files_after(folder) == whole
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("change", ["edit the test", "copy the test", "start anew"])
 def test_a_continued_search_deletes_only_what_it_has_written(tmp_path, change):
     kept = files_after(tmp_path, [DURING])

@@ -20,7 +20,6 @@ def test_a_fault_of_a_link_goes_with_either_end():
     assert fault_of(left).nodes == ("leader-0", "acceptor-1")
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("leaves", [[], ["crash", "isolated", "mute", "deaf", "one-link"]])
 def test_every_drawn_fault_stays_readable_in_a_smaller_schedule(leaves):
     kinds = [*Scenario.named("everything").nemesis.may_draw, "wipe", "power-loss"]
