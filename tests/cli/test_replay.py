@@ -77,6 +77,7 @@ def test_decisions_that_were_never_asked_for_are_reported(file: Path) -> None:
     assert f"unused  {sentence}" in printed
 
 
+@pytest.mark.usefixtures("few_similar_runs")
 def test_what_fails_otherwise_or_cannot_be_decided_ends_with_3_and_is_skipped_by_bisect(
     file: Path,
 ) -> None:

@@ -38,7 +38,7 @@ def rows_of(text, first_cell):
     return rows
 
 
-@pytest.mark.unbudgeted("main use")
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("name", BUGS)
 def test_a_bug_fails_its_proof_and_its_twin_passes(name):
     bug, proof = BUGS[name], proof_of(BUGS[name])

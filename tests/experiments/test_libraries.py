@@ -43,7 +43,7 @@ def test_a_saved_failure_occurs_again_and_shows_the_messages_of_its_library(name
     assert run.stats.messages[message] > 0
 
 
-@pytest.mark.unbudgeted("main use")
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     "name",
     [

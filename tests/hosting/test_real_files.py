@@ -393,7 +393,7 @@ if __name__ == "__main__":
 """
 
 
-@pytest.mark.unbudgeted("main use")
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("start", sorted({"fork", "spawn"} & {*get_all_start_methods()}))
 def test_searches_change_no_real_file(folder, monkeypatch, start):

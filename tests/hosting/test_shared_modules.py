@@ -155,7 +155,7 @@ def test_aiohttp_has_the_simulated_clock(monkeypatch, kind):
     assert found == [True, True, True, True, 2]
 
 
-@pytest.mark.unbudgeted("main use")
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("kind", ["Shared", "Listed"])
 def test_runs_of_aiohttp_with_a_crash_repeat_in_a_new_process(kind):
     def digests(hash_seed):

@@ -461,7 +461,6 @@ def test_a_seed_ends_the_lockstep_of_the_default_schedule():
     assert Command((*words, "--seed", "1"), keys).code == 0
 
 
-@pytest.mark.unbudgeted("main use")
 def test_a_failure_that_explore_saves_as_advised_is_replayed_by_its_command():
     command = Command(("explore", "duel", "--protocol", "ignores-accepted-values"))
     option, _ = options_in(command.text.splitlines()[-1])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from shell import in_process
-from sizes import sized
+from sizes import in_parts
 
 from paxos_des import Scenario, simulate
 from paxos_des.paxos import Leader, StableProposer
@@ -27,8 +27,9 @@ def warnings_of(function, *arguments, **options):
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-def test_drawn_clusters_answer_within_their_bound_and_later_without_a_wait():
-    for seed in range(sized(ci=50, full=5_000)):
+@in_parts(ci=25, quality=50, full=5_000)
+def test_drawn_clusters_answer_within_their_bound_and_later_without_a_wait(seeds):
+    for seed in seeds:
         assert misses(draw(seed), seed) == [], seed
 
 

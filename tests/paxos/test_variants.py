@@ -167,6 +167,7 @@ def test_a_failing_run_that_breaks_a_law_needs_no_second_search():
     assert (safety.seed, safety.message) == (bug.report.seed, bug.failure.message)
 
 
+@pytest.mark.usefixtures("no_fresh_process")
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("checks", [(), ("--check", "safety")])
 def test_a_run_that_breaks_a_law_is_the_whole_answer(checks):
@@ -230,6 +231,7 @@ def search(protocol, *options):
     return in_process("fuzz", *DUEL, *words, *options)
 
 
+@pytest.mark.usefixtures("no_fresh_process")
 def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
     code, printed, _ = search(UNSAFE, "--seeds", "100", "--out", "found")
     _, _, verdict, _, command, *_ = printed.splitlines()

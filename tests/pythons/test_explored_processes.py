@@ -71,6 +71,7 @@ PIECES = (
     "if 'NAME' == 'first' and self.other.is_alive:\n    self.other.interrupt()",
     "self.say(int(x))",
 )
+SEEDS = range(sized(ci=24, full=400))  # enough for each piece to occur in a program
 
 
 def program(seed, directory):
@@ -92,22 +93,33 @@ def outcomes(found):
     return {tuple(one.get("node-0", {}).items()) for one in found.histories}
 
 
-@pytest.mark.unbudgeted("bytecode")
-@pytest.mark.parametrize("seed", range(sized(ci=24, full=400)))
-def test_merging_states_loses_no_outcome(seed, tmp_path, monkeypatch):
-    scenario = program(seed, tmp_path)
-    scope = {"timeouts": 2} if seed % 3 else {"timeouts": 1, "crashes": 1, "crashing": "node-0"}
-
+def assert_merging_loses_nothing(scenario, monkeypatch, **scope):
     merged, key = explore(scenario, **scope), Probe.key
     monkeypatch.setattr(Probe, "key", lambda *given: (key(*given), object()))
 
     assert outcomes(merged) == outcomes(explore(scenario, **scope, full=True))
 
 
-@pytest.mark.unbudgeted("bytecode")
-@pytest.mark.parametrize("seed", range(sized(ci=24, full=400)))
-def test_each_outcome_of_the_simulator_is_found_and_replays(seed, tmp_path):
-    scenario, crashes, met = program(seed, tmp_path), int(seed % 3 == 0), set()
+@pytest.mark.parametrize(
+    ("seed", "timeouts"),
+    [
+        *((seed, 1) for seed in SEEDS),
+        *(pytest.param(seed, 2, marks=pytest.mark.quality) for seed in SEEDS if seed % 3),
+    ],
+)
+def test_merging_states_loses_no_outcome(seed, timeouts, tmp_path, monkeypatch):
+    assert_merging_loses_nothing(program(seed, tmp_path), monkeypatch, timeouts=timeouts)
+
+
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize("seed", SEEDS[::3])
+def test_merging_states_loses_no_outcome_of_a_crash(seed, tmp_path, monkeypatch):
+    scope = {"timeouts": 1, "crashes": 1, "crashing": "node-0"}
+    assert_merging_loses_nothing(program(seed, tmp_path), monkeypatch, **scope)
+
+
+def assert_outcomes_are_found(scenario, crashes, replays):
+    met = set()
     scope = {"timeouts": 12, "crashes": crashes, "crashing": "node-0"}
     for run in range(10):
         crash = {"crash": "node-0", "at": f"{run * 400 + 1}us", "duration": "100us"}
@@ -115,7 +127,19 @@ def test_each_outcome_of_the_simulator_is_found_and_replays(seed, tmp_path):
         met.add(tuple(simulate(timed, seed=run).leader_histories["node-0"]))
 
     assert {tuple(enumerate(one)) for one in met} <= outcomes(explore(scenario, **scope))
-    for said in sorted(met - {()})[:2]:
+    for said in sorted(met - {()})[:replays]:
         found = explore(scenario, **scope, params={"forbidden": str(said)})
         assert found.failure, (found.reason, found.steps)
         assert found.failure.replay().verdict == "violated"
+
+
+@pytest.mark.parametrize("replays", [1, pytest.param(2, marks=pytest.mark.quality)])
+@pytest.mark.parametrize("seed", SEEDS)
+def test_each_outcome_of_the_simulator_is_found_and_replays(seed, replays, tmp_path):
+    assert_outcomes_are_found(program(seed, tmp_path), crashes=0, replays=replays)
+
+
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize("seed", SEEDS[::3])
+def test_each_outcome_of_a_crash_is_found_and_replays(seed, tmp_path):
+    assert_outcomes_are_found(program(seed, tmp_path), crashes=1, replays=2)

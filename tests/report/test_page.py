@@ -139,7 +139,6 @@ def test_a_notebook_shows_a_short_run_in_a_frame_and_describes_a_long_one() -> N
     assert "run.timeline(" in long._repr_html_()
 
 
-@pytest.mark.unbudgeted("main use")
 def test_any_attribute_of_a_node_can_be_shown() -> None:
     run = simulate(Scenario(protocol=Odd, nodes=1))
     ((_, state),) = tell(run).states["node-0", None][-1:]

@@ -43,7 +43,7 @@ class NeedsOne(Server):
     nodes_needed = 1
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("protocol", [Server, NeedsOne])
 @pytest.mark.parametrize("is_hung", [False, True])
@@ -141,7 +141,7 @@ def throughput_and_remark(**keys):
     return point["throughput"], remark_on_throughput(point)
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("protocol", ["multi-paxos", Server])
 def test_throughput_is_marked_if_lost_requests_are_retried_after_the_horizon(protocol, seed):

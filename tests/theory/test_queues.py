@@ -62,9 +62,13 @@ def test_a_crash_loses_the_queue_and_frees_the_processor():
     assert row.utilisation == 0.33
 
 
-@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
-    ("load", "requests"), sized(ci=[(0.5, 30_000)], full=[(0.5, 30_000), (0.8, 250_000)])
+    ("load", "requests"),
+    [
+        (0.5, 10_000),
+        pytest.param(0.5, 30_000, marks=pytest.mark.quality),
+        *sized(ci=[], full=[(0.8, 250_000)]),
+    ],
 )
 def test_one_server_with_poisson_arrivals_is_an_m_d_1_queue(load, requests):
     row = measure(server(arrivals="poisson", arrival_rate=1000 * load, requests=requests))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = [pytest.mark.spawn, pytest.mark.unbudgeted("main use")]
+pytestmark = pytest.mark.spawn
 HELPER = """
 import dataclasses, enum, functools, threading, typing
 import msgspec
@@ -161,6 +161,7 @@ def cluster():
         yield found
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_the_start_method_does_not_matter(project, method):
     done = python(project, "script.py", method)
@@ -169,6 +170,7 @@ def test_the_start_method_does_not_matter(project, method):
     assert "gives another run in a worker" in done.stdout
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.extras
 def test_dask_workers_with_threads_and_without_the_files_run_the_current_code(project, cluster):
     command = (*SWEEP, "--dask", cluster.scheduler_address)
@@ -183,6 +185,7 @@ def test_dask_workers_with_threads_and_without_the_files_run_the_current_code(pr
     assert "install the same version" in refused.stderr
 
 
+@pytest.mark.unbudgeted("main use")
 @pytest.mark.extras
 def test_a_sweep_says_that_it_waits_for_workers(project, cluster):
     cluster.scale(0)
@@ -195,6 +198,7 @@ def test_a_sweep_says_that_it_waits_for_workers(project, cluster):
         assert process.wait() == 0
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_rows_are_reused_until_an_installed_package_changes(project):
     environment = install(project, "VALUE = False")
     for seed in "12":
@@ -204,6 +208,7 @@ def test_rows_are_reused_until_an_installed_package_changes(project):
     assert violated(python(project, *SWEEP, **install(project, "VALUE = True"))) == 16
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_rows_are_not_reused_if_a_setting_in_memory_differs(project):
     (project / "late.py").write_text("import os; STEP = int(os.environ['STEP'])")
 

@@ -44,7 +44,6 @@ def test_either_leader_may_win_a_duel():
     assert len(outcomes(found)) == 7  # nothing, or one of two values at either leader or at both
 
 
-@pytest.mark.unbudgeted("main use")
 @pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(
     ("protocol", "crashes"),
@@ -291,7 +290,7 @@ SCOPES = (
 )  # fmt: skip
 
 
-@pytest.mark.unbudgeted("bytecode")
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("protocol", "scope"), list(product(ROLES, SCOPES)))
 def test_reductions_change_no_result_of_paxos(protocol, scope):
     scenario = DUEL.replace(protocol=protocol, acceptors=scope[0])
@@ -327,7 +326,6 @@ def test_the_outcome_of_each_random_run_is_among_those_of_the_search():
     assert met <= outcomes(found)
 
 
-@pytest.mark.unbudgeted("bytecode")
 def test_the_count_does_not_depend_on_the_hash_seed():
     command = [sys.executable, "-m", "paxos_des", "explore", "duel", "--json"]
 

@@ -49,7 +49,6 @@ class Learning(Modelled):
         self.learned(0, "x")
 
 
-@pytest.mark.unbudgeted("bytecode")
 @pytest.mark.parametrize(
     "keys",
     [

@@ -166,7 +166,6 @@ def synod(proposer=Proposer, acceptor=Acceptor, acceptors=3, **params):
     return Scenario(protocol=protocol, nodes={"acceptor": acceptors, "proposer": 2}, params=params)
 
 
-@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("scope", [{}, {"timeouts": 1}, {"crashes": 1}], ids=str)
 def test_the_style_does_not_change_the_states(scope):
     size = sized(ci=2, full=3) if scope else 3

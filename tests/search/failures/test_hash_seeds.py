@@ -15,7 +15,7 @@ class Tie(Node):
 """
 
 
-@pytest.mark.unbudgeted("main use")
+@pytest.mark.unbudgeted("fixed bug")
 def test_twice_and_replay_name_the_order_of_a_set(tmp_path):
     def command(hash_seed, line):
         return subprocess.run(

@@ -168,20 +168,21 @@ def test_a_script_that_runs_its_own_protocol_is_only_imported(
     assert in_process("run", "--protocol", "self_running.py:Counter")[0] == 0
 
 
-@pytest.mark.unbudgeted("main use")
-def test_a_run_says_whether_it_is_reproducible(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for change, code, said in (
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize(
+    ("change", "code", "said"),
+    [
         ("nothing", 0, "Reproducible: the run is identical under 8 hash seeds."),
         ("the order of a set", 3, "Not reproducible: event "),
-    ):
-        folder = tmp_path / change
-        folder.mkdir()
-        monkeypatch.chdir(folder)
-        Path("counter.py").write_text(source(has_bug=False, change=change))
-        found, printed, _ = in_process("run", "--protocol", "counter.py:Counter", "--twice")
-        assert (found, said in printed) == (code, True), printed
+    ],
+)
+def test_a_run_says_whether_it_is_reproducible(
+    change: str, code: int, said: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("counter.py").write_text(source(has_bug=False, change=change))
+    found, printed, _ = in_process("run", "--protocol", "counter.py:Counter", "--twice")
+    assert (found, said in printed) == (code, True), printed
 
 
 @pytest.mark.unbudgeted("main use")

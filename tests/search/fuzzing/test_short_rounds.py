@@ -41,7 +41,6 @@ def test_a_thousand_seeds_are_enough_for_32_workers(protocol):
     assert len(set(map(worker_of(protocol).round_of, range(1_000)))) == 32
 
 
-@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("protocol", [Gossip, "multi-paxos"])
 def test_a_later_round_is_the_same_in_any_worker_and_in_a_repetition(protocol):
     used, fresh, repeating = (worker_of(protocol, requests=6) for _ in range(3))

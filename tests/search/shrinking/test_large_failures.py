@@ -37,7 +37,6 @@ def test_aligned_cuts_shrink_the_run_that_was_found():
     assert len(small.schedule) <= 12
 
 
-@pytest.mark.unbudgeted("main use")
 def test_a_failure_of_raft_gets_few_overrides_and_a_causal_core():
     shrunk = shrink(raft_failure("ForgottenVote", 249))
     small, passes = shrunk.failure, shrunk.statistics.values()

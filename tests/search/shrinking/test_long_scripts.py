@@ -48,7 +48,6 @@ def first_failure(bug, check):
     return pytest.fail("the bug is not found")
 
 
-@pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     ("bug", "check", "events_max"),
     [

@@ -18,7 +18,6 @@ def kinds_in(failure):
     return [(fault_of(one) or one.key).kind for one in failure.schedule]
 
 
-@pytest.mark.unbudgeted("manual")
 def test_different_seeds_give_the_guides_bug_the_same_summary():
     first, second = (shrunk("guide", seed) for seed in (0, 200))
 
@@ -36,7 +35,6 @@ def test_a_crash_that_only_shifts_a_timer_becomes_that_timer():
     assert sorted(kinds_in(shrunk("any-log", 0))) == ["cut", "timer"]
 
 
-@pytest.mark.unbudgeted("main use")
 def test_a_crash_that_only_makes_a_node_forget_a_request_is_removed():
     run = shrunk_run("own_caspaxos.NoNextPromise")
     failure = Failure.of(run.scenario, run.schedule, "linearizability", {})

@@ -30,7 +30,6 @@ def scenario_of(shape, bug="none", **keys):
     return Unnamed(protocol, {"params": params | {"bug": bug}, **keys}).scenario()
 
 
-@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("shape", SHAPES)
 def test_overwriting_the_slot_after_a_gap_fails_in_runs_that_the_fix_passes(shape):
     search = StepFaults(scenario_of(shape, "stops"), CHECKS)
