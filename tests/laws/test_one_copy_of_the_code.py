@@ -35,7 +35,7 @@ def command(folder, *words):
     return done.returncode, done.stdout, done.stderr
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize(
     "protocol",
     [

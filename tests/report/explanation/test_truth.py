@@ -350,7 +350,6 @@ def test_a_reloaded_module_shows_its_new_code(tmp_path, monkeypatch):
         del sys.modules["reloaded_node"]
 
 
-@pytest.mark.unbudgeted("bytecode")
 @pytest.mark.parametrize("size", [10, 100_000])
 def test_a_short_step_of_a_large_node_has_all_its_lines(tmp_path, size):
     lines = ["self.kv[0] = -1", "a = self.kv[5]", *["a += 1"] * 20, "self.n = a", "assert a < 0"]
