@@ -20,6 +20,7 @@ from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.events import CONTINUES, STOPS, ErrorEvent
 from paxos_des.sim.trace import Recording, Trace
 from paxos_des.support.diagnostics import Diagnostic
+from paxos_des.support.nested_calls import in_call
 from paxos_des.support.own_errors import own_error
 
 
@@ -54,6 +55,7 @@ class _FaultChecksum:
         self.checksum = crc32(msgspec.json.encode(event), self.checksum)
 
 
+@in_call()
 def record_run(
     scenario: Scenario,
     choices: ChoiceSource,

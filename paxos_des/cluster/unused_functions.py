@@ -17,6 +17,7 @@ from paxos_des.node.runtime.own_methods import eventually_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules
 from paxos_des.support.diagnostics import Diagnostic
+from paxos_des.support.nested_calls import CALLERS
 from paxos_des.support.reachable_code import ReachableCode, code_of, real_code
 from paxos_des.support.references import undecorated
 from paxos_des.support.source_finder import is_installed
@@ -37,15 +38,18 @@ class FirstCalls:
     def watching(self) -> Iterator[None]:
         """Notice the calls in this context. After it, all functions are as they were."""
         codes = {function: function.__code__ for function in self.uncalled}
+        on_call = partial(self._on_call, len(CALLERS.get()) or 1)  # a test has yet to call us
         try:
             for function, code in codes.items():
-                function.__code__ = _stub_for(code, partial(self._on_call, function, code))
+                function.__code__ = _stub_for(code, partial(on_call, function, code))
             yield
         finally:
             for function in self.uncalled:
                 function.__code__ = codes[function]
 
-    def _on_call(self, function: FunctionType, code: CodeType) -> FunctionType:
+    def _on_call(self, depth: int, function: FunctionType, code: CodeType) -> FunctionType:
+        if len(CALLERS.get()) > depth:  # a callback has started this run, so it does not count
+            return FunctionType(code, function.__globals__, closure=function.__closure__)
         function.__code__ = code  # it may be the stub of an outer context
         self.uncalled.pop(function, None)
         return function

@@ -6,10 +6,11 @@ from typing import Any
 
 from paxos_des.node.values import copy_of
 from paxos_des.support.code_caches import code_cache
+from paxos_des.support.nested_calls import call_variable
 
 GIVEN_PARAMS: ContextVar[Mapping[str, Any]] = ContextVar("GIVEN_PARAMS")
 """Those of the scenario, while a node is made. So even `__init__` sees them, whoever calls it."""
-UNREAD_PARAMS: ContextVar[set[str]] = ContextVar("UNREAD_PARAMS")
+UNREAD_PARAMS = call_variable("UNREAD_PARAMS", set[str]())
 """The names of those that a user has set, and that no node has read yet."""
 
 

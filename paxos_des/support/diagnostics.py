@@ -9,15 +9,15 @@ import warnings
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar
 from dataclasses import dataclass, field
 from operator import attrgetter
 from traceback import walk_stack
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple, cast
 
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.support.diagnostic_kinds import ANY, KINDS, UntestedWarning
+from paxos_des.support.nested_calls import call_variable, in_call, is_nested
 
 _Verdict = Literal["ok", "violated", "unknown", "not checked"]
 _WRAPPERS = ("contextlib", "functools")
@@ -150,20 +150,19 @@ class Reporter:
             raise warning
 
 
-_REPORTER: ContextVar[Reporter | None] = ContextVar("reporter", default=None)
+_REPORTER = call_variable("reporter", cast("Reporter | None", None))
 
 
 @contextmanager
 def reporting(policy: Policy = NO_POLICY, *, is_silent: bool = False) -> Iterator[Reporter]:
     """Collect a block's diagnostics. Unless it `is_silent`, they also reach the user."""
-    outer = _REPORTER.get()
-    if outer is None and not is_silent:
-        policy = policy.over(SESSION_POLICIES[-1])
-    token = _REPORTER.set(reporter := Reporter(policy, outer, is_silent))
-    try:
-        yield reporter
-    finally:
-        _REPORTER.reset(token)
+    with in_call():
+        outer, session = _REPORTER.get(), SESSION_POLICIES[-1]
+        if outer is None and not is_silent:
+            # An error in a callback would change the outer verdict, but not in a worker process.
+            policy = policy.over(Policy(session.ignored) if is_nested() else session)
+        with in_call({_REPORTER: (reporter := Reporter(policy, outer, is_silent))}):
+            yield reporter
 
 
 def current_reporter() -> Reporter:
@@ -176,25 +175,23 @@ def warn(
     """Report a diagnostic, once per command or call. If it `is_quiet`, the tool's result already
     shows it, so it gives no Python warning. `category` keeps the class that a release has used.
     """
-    if (reporter := _REPORTER.get()) is None:
-        with reporting() as reporter:
-            warn(diagnostic, category, is_quiet=is_quiet)
-        reporter.raise_errors()
-        return
-    while True:
-        is_known = any(one.text == diagnostic.text for one in reporter.diagnostics)
-        if is_known or diagnostic.kind in reporter.policy.ignored:
-            return
-        reporter.diagnostics.append(diagnostic)
-        if reporter.is_silent:
-            return
-        if reporter.outer is None:
-            break
-        reporter = reporter.outer
+    with reporting() as innermost:
+        reporter = innermost
+        while True:
+            is_known = any(one.text == diagnostic.text for one in reporter.diagnostics)
+            if is_known or diagnostic.kind in reporter.policy.ignored:
+                return
+            reporter.diagnostics.append(diagnostic)
+            if reporter.is_silent:
+                return
+            if reporter.outer is None:
+                break
+            reporter = reporter.outer
     if is_quiet or diagnostic.kind in reporter.quiet_kinds:
         reporter.unshown.append(diagnostic)
     else:
         warnings.warn(_warning(diagnostic.text, diagnostic, category), stacklevel=_level_of_user())
+    innermost.raise_errors()  # only outside a tool does it have a policy
 
 
 def _warning(text: str, of: Diagnostic | None, category: type[Warning] | None = None) -> Any:  # noqa: ANN401 - it gets attributes

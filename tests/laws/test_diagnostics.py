@@ -16,6 +16,7 @@ from shell import assert_refuses, in_process
 
 from paxos_des import Diagnostic, InputError, LostWriteWarning, Scenario, Simulation, simulate
 from paxos_des.search import explore, fuzz
+from paxos_des.search.fuzzing.strategies import STRATEGIES, RandomDelays
 from paxos_des.support.diagnostic_kinds import KINDS
 from paxos_des.support.diagnostics import Collector, Policy
 from paxos_des.sweep import load_table, sweep
@@ -341,3 +342,96 @@ def test_a_kind_holds_from_its_share_of_the_runs_on(kind, least):
         for number in range(20):
             collector.add_run([diagnostic] * (number < count))
         assert list(collector.holding()) == [diagnostic] * (count == least)
+
+
+INNER = """
+import functools
+from paxos_des import Scenario, simulate
+from paxos_des.search import fuzz
+from paxos_des.testing import assert_histories_agree
+
+@functools.cache
+def inner():
+    return CALL
+
+def nested(*_):
+    inner()
+"""
+UNCACHED = INNER.replace("@functools.cache", "")
+INNER_KINDS = {"dropped-call", "unused-member", "nothing-learned"}
+
+
+def with_nested(body, call=None, top=INNER, **keys):
+    """Write a protocol whose `nested` calls a tool for another one, which has mistakes."""
+    inner = Mistake("".join(MISTAKES[kind].body + "\n" for kind in sorted(INNER_KINDS)))
+    call = (call or "simulate('own', **KEYS)").replace("KEYS", repr(inner.write("inner.py")))
+    keys = Mistake(body, top.replace("CALL", call), keys).write()
+    Scenario(protocol="inner.py")  # a run may not read files
+    return keys, sys.modules[Scenario(protocol="member.py").definition.classes[0].__module__]
+
+
+@pytest.mark.parametrize("tool", TOOLS)
+def test_a_call_in_an_invariant_keeps_its_diagnostics(tool):
+    top = UNCACHED if tool == "explore" else INNER  # it rejects a cache
+    keys, module = with_nested("invariants = [lambda nodes: nested()]", top=top)
+    assert TOOLS[tool](keys | {"error": "all"}) == []
+    assert kinds_of(module.inner().diagnostics) == INNER_KINDS
+
+
+@pytest.mark.parametrize(
+    ("call", "jobs"),
+    [
+        ("simulate('own', **KEYS)", 1),
+        pytest.param("simulate('own', **KEYS)", 2, marks=pytest.mark.quality),
+        ("fuzz('own', 2, jobs=1, **KEYS)", 1),
+        ("assert_histories_agree(simulate('own', schedule=(), **KEYS))", 1),
+        ("Scenario(values=2)", 1),
+    ],
+)
+def test_a_call_in_a_callback_adds_nothing_to_the_outer_result(call, jobs):
+    keys, module = with_nested("", call)
+    keys |= {"jobs": jobs, "error": "all"}
+    for callbacks in ({"metrics": {"inner": module.nested}}, {"on_progress": module.nested}):
+        assert by_sweep(keys | callbacks, {"retry_jitter": [0.1, 0.5]}) == []
+        module.inner.cache_clear()
+    assert fuzz("own", 4, on_progress=module.nested, **keys).diagnostics == []
+    assert module.inner.cache_info().misses == 1
+
+
+def test_a_nested_run_refutes_no_diagnostic_of_the_outer_call():
+    body = """
+    params = {"quorum": 1}
+    invariants = [lambda nodes: None if len(nodes) == 3 else nested()]
+    def on_start(self):
+        super().on_start()
+        if len(self.nodes) == 3:
+            self.on_three()
+    def on_three(self):
+        self.params["quorum"]
+    """
+    call = "simulate('own', protocol=Member, nodes=3, horizon='1ms', schedule=())"
+    keys, module = with_nested(body, call, params={"quorum": 2})
+    assert kinds_of(TOOLS["fuzz"](keys)) == {"never-ran", "idle-setting"}
+    assert module.inner.cache_info().misses == 1
+
+
+def test_the_json_of_a_sweep_has_no_warning_of_a_nested_call():
+    keys, _ = with_nested("invariants = [lambda nodes: nested()]", top=UNCACHED)
+    _, printed, said = command("sweep", keys | {"requests": 1}, "--json")
+    assert "yield" not in printed
+    assert said.count("[dropped-call]") == 1
+
+
+def test_the_runs_of_a_custom_strategy_count_for_the_search(monkeypatch):
+    class Custom(RandomDelays):
+        def attempt(self, seed):
+            return super().attempt(seed)
+
+    monkeypatch.setitem(STRATEGIES, "custom", Custom)
+    keys = planted("dropped-call") | {"strategy": "custom", "jobs": 1}
+    assert kinds_of(TOOLS["fuzz"](keys)) == {"dropped-call"}
+
+
+def test_a_deprecated_name_in_a_protocol_file_belongs_to_the_call_that_imports_it():
+    keys = Mistake(top="from paxos_des import Scenario; Scenario(values=2)").write()
+    assert kinds_of(TOOLS["run"](keys)) == {"usage"}

@@ -39,6 +39,7 @@ from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.call_sites import CallSite, SourceFile, Use, source_file
 from paxos_des.support.code_caches import code_cache
+from paxos_des.support.nested_calls import call_variable, in_call, is_nested
 from paxos_des.support.reachable_code import code_of, nested_code
 
 START_ACTIONS = 1_000
@@ -95,7 +96,7 @@ class _Budget:
     actions: float
 
 
-_EXTENT: ContextVar[Extent | None] = ContextVar("extent", default=None)
+_EXTENT: ContextVar[Extent | None] = call_variable("extent", None)
 _FOUND: ContextVar[set[DroppedCall] | None] = ContextVar("dropped_calls", default=None)
 _sites: dict[int, dict[int, CallSite]] = {}
 """The calls that are watched, by the `id` of their code and the offset of the instruction."""
@@ -106,11 +107,8 @@ _active: set["CallWatch"] = set()  # of all threads
 @contextmanager
 def watching_calls(extent: Extent) -> Iterator[None]:
     """Set how much is watched of each run that begins in this context."""
-    token = _EXTENT.set(extent)
-    try:
+    with in_call({_EXTENT: extent}):
         yield
-    finally:
-        _EXTENT.reset(token)
 
 
 class CallWatch:
@@ -119,7 +117,7 @@ class CallWatch:
     def __init__(self, scenario: Scenario, *, is_quiet: bool) -> None:
         self.found: set[DroppedCall] = set()
         self.is_active = False
-        extent = _EXTENT.get() or ("nothing" if is_quiet else "start")
+        extent = _EXTENT.get() or ("nothing" if is_quiet and not is_nested() else "start")
         self._suspects = [] if extent == "nothing" else _suspects(scenario.definition.classes)
         if not self._suspects:
             self._budget = _Budget(0)

@@ -18,6 +18,7 @@ from paxos_des.cluster.idle_settings.idle_keys import Asked, Doubt, doubts_about
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.diagnostics import Diagnostic, warn
+from paxos_des.support.nested_calls import call_variable, in_call
 
 SUBJECTS_SHOWN = 4
 _TIMED = (
@@ -139,15 +140,11 @@ class SettingsWatch:
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Look at each run that ends in this context. `simulate` gives no warning in it."""
-        watch, unread = WATCH.set(self), UNREAD_PARAMS.set(self._unread)
-        try:
+        with in_call({WATCH: self, UNREAD_PARAMS: self._unread}):
             yield
-        finally:
-            WATCH.reset(watch)
-            UNREAD_PARAMS.reset(unread)
 
 
-WATCH: ContextVar[SettingsWatch | None] = ContextVar("WATCH", default=None)
+WATCH: ContextVar[SettingsWatch | None] = call_variable("WATCH", None)
 
 
 class IdleSettings:
