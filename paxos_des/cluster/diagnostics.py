@@ -1,16 +1,21 @@
 """The detectors that all tools share: before the runs, after each run, and after all of them."""
 
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Set as AbstractSet
+from contextlib import contextmanager
+from dataclasses import replace
 
 from paxos_des.checks.suite import CHECKS, Suite
+from paxos_des.checks.voting import VOTING_CHECKS
 from paxos_des.cluster.check_selection import checks_of
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.contact import why_no_contact
+from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.instance_checks import hidden_checks
 from paxos_des.cluster.node_warnings import node_warnings, unrun_global
-from paxos_des.cluster.slow_start import Start, why_idle
 from paxos_des.cluster.untested import mark_hint, unused_code, unused_sizes
+from paxos_des.cluster.unused_functions import never_ran
 from paxos_des.node.runtime.roster import ENDS_RECOVERY, never_recovers
 from paxos_des.scenario.own_protocol import foreign_code_in
 from paxos_des.scenario.scenario import Scenario
@@ -19,7 +24,11 @@ from paxos_des.support.diagnostics import Diagnostic, warn
 NOTHING_LEARNED = Diagnostic(
     "nothing-learned", "agreement", "nothing was learned in any run, so no histories were compared"
 )
-SAY_NOTHING = ("no-exceptions", "something-chosen", "liveness")
+NO_VALUES = Diagnostic(NOTHING_LEARNED.kind, "votes", "")
+"""Every run without a learned value has this, with a text if its nodes report promises or votes."""
+NO_AGREEMENT = "agreement, because no node called learned"
+"""What a tool lists as not checked if no run has learned anything."""
+_SAY_NOTHING = {"no-exceptions", "something-chosen", "liveness"}
 """Checks that pass whatever the nodes decide."""
 
 
@@ -43,10 +52,17 @@ def before_runs(scenario: Scenario, checks: Collection[str] = CHECKS) -> Iterato
 
 
 def warn_before_runs(scenario: Scenario, checks: Collection[str] = CHECKS) -> None:
-    for sentence in foreign_code_in(scenario.protocol) if scenario.has_user_code else ():
-        warn(Diagnostic("foreign-code", "imports", sentence))
-    for diagnostic in before_runs(scenario, checks):
-        warn(diagnostic)
+    foreign = foreign_code_in(scenario.protocol) if scenario.has_user_code else ()
+    warn(*(Diagnostic("foreign-code", "imports", sentence) for sentence in foreign))
+    warn(*before_runs(scenario, checks))
+
+
+@contextmanager
+def watching_one_run(watch: SettingsWatch) -> Iterator[None]:
+    """Warn after the block of the settings and calls that had no effect in it."""
+    with watch.watching():
+        yield
+    warn(*after_runs(IdleSettings([watch])))
 
 
 def after_run(cluster: Cluster, suite: Suite, *, has_own_nodes: bool) -> Iterator[Diagnostic]:
@@ -58,25 +74,43 @@ def after_run(cluster: Cluster, suite: Suite, *, has_own_nodes: bool) -> Iterato
     if (why := why_no_contact(cluster)) or len(cluster.roster.names) == 1:
         yield Diagnostic("no-contact", "nodes", why or "")
     if cluster.roster.first_learned_us is None:
-        verdicts = suite.verdicts
-        judged = [name for name, one in verdicts.items() if one == "ok" and name not in SAY_NOTHING]
-        if suite.verdict != "ok":  # it has its own reason
-            yield Diagnostic(NOTHING_LEARNED.kind, NOTHING_LEARNED.subject, "")
-        elif "ballots" in judged or not judged:
-            yield NOTHING_LEARNED
+        passed = {name for name, one in suite.verdicts.items() if one == "ok"}
+        text = NOTHING_LEARNED.text if suite.verdict == "ok" else ""  # or it has its own reason
+        # A run without votes, as during a partition, must not refute those that have some.
+        yield NO_VALUES if passed.isdisjoint(VOTING_CHECKS) else replace(NO_VALUES, text=text)
+        if not text or passed <= _SAY_NOTHING:
+            yield replace(NOTHING_LEARNED, text=text)
 
 
-def slow_start(start: Start | None, scenario: Scenario) -> list[Diagnostic]:
-    why = why_idle(start, scenario)
-    return [Diagnostic("slow-start", "timers", why)] if why else []
+def after_runs(
+    idle: IdleSettings | None = None,
+    counted: Iterable[Diagnostic] = (),
+    *,
+    uncalled: Iterable[tuple[str, Collection[str]]] = (),
+    skipped: Iterable[str] = (),
+    passed: AbstractSet[str] | None = None,
+    reached: Iterable[tuple[Scenario, Collection[str], str]] = (),
+    is_complete: bool = True,
+) -> Iterator[Diagnostic]:
+    """Yield what all runs show together. A tool omits the evidence that it cannot have.
 
-
-def unreached_marks(scenario: Scenario, reached: Collection[str]) -> Iterator[Diagnostic]:
-    """Yield the required marks that are not among those which any run has reached."""
-    for name in scenario.definition.declared.must_reach:
-        if name not in reached:
-            text = f"no run reached {name!r}, which is in must_reach"
-            yield Diagnostic("unreached-mark", name, text + mark_hint(name, scenario, reached))
-    if never_recovers(reached):
-        text = f"no run reached {ENDS_RECOVERY}, so no node recovered"
-        yield Diagnostic("unreached-mark", ENDS_RECOVERY, text)
+    `counted` comes from its `Collector`, `uncalled` is for `never_ran`, and `skipped` are declared
+    checks that no run evaluated. If no run learned a value, `passed` are the checks that passed all
+    the same. `reached` has each protocol's marks, and its name if the warning should give it.
+    """
+    yield from idle.diagnostics(are_runs_over=is_complete) if idle else ()
+    yield from counted
+    yield from never_ran(uncalled)
+    for check in skipped:
+        yield Diagnostic("never-ran", check, f"no schedule evaluated {check}")
+    if passed is not None and (passed <= _SAY_NOTHING or passed & {"agreement", *VOTING_CHECKS}):
+        yield NOTHING_LEARNED
+    for scenario, marks, protocol in reached:
+        no_run = f"no run of {protocol}" if protocol else "no run"
+        for name in scenario.definition.declared.must_reach:
+            if name not in marks:
+                text = f"{no_run} reached {name!r}, which is in must_reach"
+                yield Diagnostic("unreached-mark", name, text + mark_hint(name, scenario, marks))
+        if never_recovers(marks):
+            text = f"{no_run} reached {ENDS_RECOVERY}, so no node recovered"
+            yield Diagnostic("unreached-mark", ENDS_RECOVERY, text)

@@ -5,6 +5,7 @@ whole numbers instead, which become seconds.
 """
 
 from collections import Counter
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
@@ -18,6 +19,7 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.diagnostic_kinds import NEARLY_ALL
+from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.support.reachable_code import code_of
 
 USUAL_START_US = 500_000
@@ -91,17 +93,15 @@ def _names_timeout(kind: type) -> bool:
     return any(map(code_of(kind).may_use, ("timeout", "Timeout")))
 
 
-def why_idle(start: Start | None, scenario: Scenario) -> str | None:
-    """Return advice if a run started only after the faults of a scenario, or after its horizon."""
-    if start is None:
-        return None
-    nemesis, start_us = scenario.nemesis, start.time_us
+def slow_start(start: Start | None, scenario: Scenario) -> Iterator[Diagnostic]:
+    """Yield advice if a run started only after the faults of a scenario, or after its horizon."""
+    nemesis = scenario.nemesis
     end_us = scenario.horizon_us if nemesis is None else nemesis.until_us
-    if start_us < end_us:
-        return None
-    subject = "the run" if nemesis is None else "the faults"
-    finding = f"the protocol was idle until {subject} had ended at {format_duration(end_us)}"
-    return f"{finding}: {_advice(start.env_users, start_us, has_nemesis=nemesis is not None)}"
+    if start is not None and start.time_us >= end_us:
+        subject = "the run" if nemesis is None else "the faults"
+        finding = f"the protocol was idle until {subject} had ended at {format_duration(end_us)}"
+        advice = _advice(start.env_users, start.time_us, has_nemesis=nemesis is not None)
+        yield Diagnostic("slow-start", "timers", f"{finding}: {advice}")
 
 
 def why_faults_are_short(start: Start | None, scenario: Scenario) -> str | None:

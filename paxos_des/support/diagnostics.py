@@ -16,7 +16,7 @@ from typing import Any, Literal, NamedTuple, cast
 
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.names import did_you_mean, is_of_package
-from paxos_des.support.diagnostic_kinds import ANY, KINDS, UntestedWarning
+from paxos_des.support.diagnostic_kinds import ANY, KINDS, QUIET_KINDS, UntestedWarning
 from paxos_des.support.nested_calls import call_variable, in_call, is_nested
 
 _Verdict = Literal["ok", "violated", "unknown", "not checked"]
@@ -41,9 +41,11 @@ class Collector:
     a run that neither shows nor refutes it, as a single node cannot contact another.
     """
 
-    def __init__(self, tool: str) -> None:
+    def __init__(self, tool: str, runs: Iterable[Iterable[Diagnostic]] = ()) -> None:
         self.runs, self._tool = 0, tool
         self._texts: dict[tuple[str, str], Counter[str]] = defaultdict(Counter)
+        for diagnostics in runs:
+            self.add_run(diagnostics)
 
     def add(self, diagnostic: Diagnostic, runs: int = 1) -> None:
         if runs and self._tool not in KINDS[diagnostic.kind].skipped_by:
@@ -53,6 +55,10 @@ class Collector:
         self.runs += 1
         for diagnostic in diagnostics:
             self.add(diagnostic)
+
+    def is_in_all_runs(self, diagnostic: Diagnostic) -> bool:
+        """Return whether there are runs, and each has this kind and subject."""
+        return 0 < self.runs == self._texts[diagnostic.kind, diagnostic.subject].total()
 
     def holding(self) -> Iterator[Diagnostic]:
         """Yield what enough runs show, with the first text if one run is enough, and else with the
@@ -134,6 +140,16 @@ class Reporter:
     unshown: list[Diagnostic] = field(default_factory=list)  # those that gave no Python warning
     quiet_kinds: set[str] = field(default_factory=set)  # which give none
 
+    def add(self, diagnostic: Diagnostic) -> "Reporter | None":
+        """Pass a diagnostic outwards. Return the outermost reporter if the user should see it."""
+        is_known = any(one.text == diagnostic.text for one in self.diagnostics)
+        if is_known or diagnostic.kind in self.policy.ignored:
+            return None
+        self.diagnostics.append(diagnostic)
+        if self.is_silent:
+            return None
+        return self.outer.add(diagnostic) if self.outer else self
+
     def judge(self, verdict: _Verdict) -> StrictResult:
         return self.policy.judge(verdict, self.diagnostics)
 
@@ -170,28 +186,24 @@ def current_reporter() -> Reporter:
 
 
 def warn(
-    diagnostic: Diagnostic, category: type[Warning] | None = None, *, is_quiet: bool = False
+    *diagnostics: Diagnostic,
+    category: type[Warning] | None = None,
+    quiet: Collection[str] = QUIET_KINDS,
 ) -> None:
-    """Report a diagnostic, once per command or call. If it `is_quiet`, the tool's result already
-    shows it, so it gives no Python warning. `category` keeps the class that a release has used.
+    """Report diagnostics, once per command or call. The `quiet` kinds give no Python warning.
+    `category` keeps the class that a release has used.
     """
-    with reporting() as innermost:
-        reporter = innermost
-        while True:
-            is_known = any(one.text == diagnostic.text for one in reporter.diagnostics)
-            if is_known or diagnostic.kind in reporter.policy.ignored:
-                return
-            reporter.diagnostics.append(diagnostic)
-            if reporter.is_silent:
-                return
-            if reporter.outer is None:
-                break
-            reporter = reporter.outer
-    if is_quiet or diagnostic.kind in reporter.quiet_kinds:
-        reporter.unshown.append(diagnostic)
-    else:
-        warnings.warn(_warning(diagnostic.text, diagnostic, category), stacklevel=_level_of_user())
-    innermost.raise_errors()  # only outside a tool does it have a policy
+    if not diagnostics:  # as after most runs
+        return
+    with reporting() as reporter:
+        for one in diagnostics:
+            if (outermost := reporter.add(one)) is None:
+                continue
+            if one.kind in (*quiet, *outermost.quiet_kinds):
+                outermost.unshown.append(one)
+            else:
+                warnings.warn(_warning(one.text, one, category), stacklevel=_level_of_user())
+    reporter.raise_errors()  # inside a tool, this reporter has no policy
 
 
 def _warning(text: str, of: Diagnostic | None, category: type[Warning] | None = None) -> Any:  # noqa: ANN401 - it gets attributes

@@ -43,7 +43,7 @@ def warn_about_input(
     message: str, kind: str = "input-assumption", category: type[Warning] = InputWarning
 ) -> None:
     """Report a diagnostic that needs no run. Its message starts with its subject."""
-    warn(Diagnostic(kind, message.partition(": ")[0], message), category)
+    warn(Diagnostic(kind, message.partition(": ")[0], message), category=category)
 
 
 def decode_text(

@@ -5,14 +5,17 @@ from collections.abc import Iterator, Sequence
 import msgspec
 import pandas as pd
 
+from paxos_des.cluster.diagnostics import NO_VALUES, after_runs
 from paxos_des.cluster.idle_settings.watch import IdleSettings
-from paxos_des.cluster.unused_functions import never_ran
 from paxos_des.support.diagnostic_kinds import KINDS, NEARLY_ALL
 from paxos_des.support.diagnostics import Collector, Diagnostic
 from paxos_des.sweep import cautions
 from paxos_des.sweep.advice import likewise, where
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.provenance import protocol_names
+
+NEVER_LEARNED = "never_learned"
+"""The key in a table's `attrs` for the protocols whose nodes never called `learned`."""
 
 
 class TaskNotes(msgspec.Struct):
@@ -22,6 +25,7 @@ class TaskNotes(msgspec.Struct):
     runs: dict[int, list[Diagnostic]]  # by seed, for the runs without a violation
     doubts: list[str]  # see `SettingsWatch`
     never_ran: list[str]
+    reached: list[str] = []  # of the marks in `must_reach`
     others: list[Diagnostic] = []
 
 
@@ -32,16 +36,16 @@ def diagnostics_of(
     idle: IdleSettings,
 ) -> Iterator[Diagnostic]:
     """Yield all that needs no further run. `notes` and the watches are in the order of `points`."""
-    unused = []
-    for point, watch, tasks in zip(points, idle.watches, notes, strict=True):
+    names = protocol_names(point.scenario.protocol for point in points)
+    uncalled, marks = [], {protocol: set[str]() for protocol in names}
+    for (_, scenario), watch, tasks in zip(points, idle.watches, notes, strict=True):
         for task in tasks:
             watch.keep(task.doubts)
-            unused.append((point.scenario.protocol, task.never_ran))
+            uncalled.append((scenario.protocol, task.never_ran))
+            marks[scenario.protocol].update(task.reached)
             yield from task.others
-    yield from idle.diagnostics()
-    yield from _of_runs(points, notes)
-    yield from never_ran(unused)
-    yield from cautions.missed_marks(points, table)
+    reached = [(one, marks[one.protocol], names[one.protocol]) for _, one in points]
+    yield from after_runs(idle, _of_runs(points, notes, table), uncalled=uncalled, reached=reached)
     for text in cautions.missed_primaries(points, idle.watches, idle.told):
         yield Diagnostic("idle-setting", "faults", text)
     for subject, texts in (
@@ -53,18 +57,18 @@ def diagnostics_of(
         yield from (Diagnostic("biased-measurement", subject, text) for text in texts)
 
 
-def _of_runs(points: Sequence[Point], notes: Sequence[list[TaskNotes]]) -> Iterator[Diagnostic]:
+def _of_runs(
+    points: Sequence[Point], notes: Sequence[list[TaskNotes]], table: pd.DataFrame
+) -> Iterator[Diagnostic]:
     """Judge each point by itself, but a whole protocol if nearly all runs must show something."""
     names = protocol_names(point.scenario.protocol for point in points)
     by_protocol = {protocol: Collector("sweep") for protocol in names}
     by_subject: dict[tuple[str, str], list[str]] = {}
     for point, tasks in zip(points, notes, strict=True):
         runs = {seed: found for task in tasks for seed, found in task.runs.items()}
-        collector = Collector("sweep")
         for found in runs.values():
-            collector.add_run(found)
             by_protocol[point.scenario.protocol].add_run(found)
-        for one in collector.holding():
+        for one in Collector("sweep", runs.values()).holding():
             if KINDS[one.kind].runs < NEARLY_ALL:
                 seed = next(seed for seed, found in runs.items() if one in found)
                 text = f"{where(point)}in seed {seed} for example, {one.text}"
@@ -73,6 +77,9 @@ def _of_runs(points: Sequence[Point], notes: Sequence[list[TaskNotes]]) -> Itera
         yield Diagnostic(kind, subject, first + likewise(len(others)))
     for protocol, collector in by_protocol.items():
         place = f"with protocol={names[protocol]}, " if len(names) > 1 else ""
+        # A violated run may have learned, but has no notes.
+        if collector.is_in_all_runs(NO_VALUES) and "violated" not in set(table["verdict"]):
+            table.attrs.setdefault(NEVER_LEARNED, []).append(names[protocol])
         for one in collector.holding():
             if KINDS[one.kind].runs >= NEARLY_ALL:
                 yield Diagnostic(one.kind, one.subject, place + one.text)

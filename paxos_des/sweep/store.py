@@ -148,7 +148,7 @@ def load_table(path: str | Path) -> pd.DataFrame:
         text = "an earlier version made this table, and its numbers are wrong if a client was down"
         warn(
             Diagnostic("biased-measurement", where, f"{where}: {text}; run the sweep again"),
-            UserWarning,
+            category=UserWarning,
         )
     return found
 

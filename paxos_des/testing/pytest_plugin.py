@@ -7,6 +7,7 @@ and changes no file and no environment variable.
 import os
 import sys
 from argparse import SUPPRESS
+from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 from tempfile import gettempdir
@@ -27,6 +28,7 @@ REGRESSION_TEST = "The bug of the failure file beside this test stays fixed."
 
 _CONFIGS: list["pytest.Config"] = []
 """Those of the running pytest sessions, the innermost last."""
+_SUMMARY = "paxos_des summary"
 
 
 def pytest_addoption(parser: "pytest.Parser") -> None:
@@ -53,7 +55,7 @@ def pytest_configure(config: "pytest.Config") -> None:
     _CONFIGS.append(config)
     config.add_cleanup(lambda: _CONFIGS.remove(config))
     _set_policy(config)
-    config.pluginmanager.register(_KindsOfWarnings())
+    config.pluginmanager.register(_Summary(), _SUMMARY)
     if profile := config.getoption("--paxos-profile") or os.environ.get("PAXOS_DES_PROFILE"):
         compat("old_pytest").use_profile(config, profile)
     if config.getoption("--paxos-replay"):
@@ -80,11 +82,12 @@ def _set_policy(config: "pytest.Config") -> None:
         config.add_cleanup(lambda: SESSION_POLICIES.__delitem__(-1))
 
 
-class _KindsOfWarnings:
-    """Names the kinds of a session's warnings, because their texts don't."""
+class _Summary:
+    """Names the kinds of a session's warnings, because their texts don't, and unused checks."""
 
     def __init__(self) -> None:
         self._kinds: set[str] = set()
+        self.unchecked: Counter[str] = Counter()
 
     def pytest_warning_recorded(self, warning_message: "WarningMessage") -> None:
         message = warning_message.message
@@ -92,9 +95,16 @@ class _KindsOfWarnings:
             self._kinds.add(message.diagnostic.kind)
 
     def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:
+        for check, tests in self.unchecked.items():
+            terminalreporter.write_line(f"Not checked in {tests} of the tests: {check}")
         if self._kinds:
             kinds = ", ".join(sorted(self._kinds))
             terminalreporter.write_line(f"Kinds for --paxos-ignore and --paxos-error: {kinds}")
+
+
+def note_unchecked(check: str) -> None:
+    if _CONFIGS and (summary := _CONFIGS[-1].pluginmanager.get_plugin(_SUMMARY)):
+        summary.unchecked[check] += 1
 
 
 def pytest_collectstart(collector: "pytest.Collector") -> None:

@@ -309,11 +309,13 @@ def _on_pass(run: DrawnRun, tally: Tally) -> None:
     with unwatched(run):
         count_run(run, tally)
     tally.idle.watches.append(run._watch)
-    tally.compares_histories |= bool(run._used & _HISTORIES)
+    if run._used & _HISTORIES:
+        tally.passed_unlearned.add("agreement")
     if "leader_histories" in run._used and "logs" not in run._used:
         tally.misses_logs |= bool(run._logs)
-    if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked":
-        tally.reads_results |= run.verdicts.get("something-chosen") != "unknown"
+    is_idle = run.verdicts.get("something-chosen") == "unknown"
+    if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked" and not is_idle:
+        tally.passed_unlearned.add("the test's own")
     if run._used & _VIOLATIONS:
         return
     for violation in run._violations:

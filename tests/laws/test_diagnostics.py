@@ -435,3 +435,52 @@ def test_the_runs_of_a_custom_strategy_count_for_the_search(monkeypatch):
 def test_a_deprecated_name_in_a_protocol_file_belongs_to_the_call_that_imports_it():
     keys = Mistake(top="from paxos_des import Scenario; Scenario(values=2)").write()
     assert kinds_of(TOOLS["run"](keys)) == {"usage"}
+
+
+CHECKED = MISTAKES["nothing-learned"].body + "\ninvariants = [lambda nodes: None]\n"
+REPORTS = {"promise": "PromiseMade(1)", "vote": "VoteCast(0, 1, 'x')"}
+
+
+def reporting_once(report, condition="True"):
+    body = CHECKED + on_start(f"{condition} and self.emit({REPORTS[report]})")
+    return Mistake(body, "from paxos_des import PromiseMade, VoteCast").write()
+
+
+@pytest.mark.parametrize("tool", TOOLS)
+@pytest.mark.parametrize("report", REPORTS)
+def test_nodes_that_promise_or_vote_must_learn_even_if_another_check_passes(report, tool):
+    assert kinds_of(TOOLS[tool](reporting_once(report))) == {"nothing-learned"}
+
+
+def test_a_run_without_votes_does_not_hide_that_nothing_is_learned():
+    keys = reporting_once("vote", "self.name == 'node-0' and self.random.random() < 0.5")
+    alone = [bool(simulate("own", seed=seed, **keys).diagnostics) for seed in range(4)]
+    assert set(alone) == {False, True}
+    found = fuzz("own", 4, strategy="random-delays", **keys).diagnostics
+    assert kinds_of(found) == {"nothing-learned"}
+
+
+@pytest.mark.parametrize("learns", [False, True])
+@pytest.mark.parametrize("name", COMMANDS)
+def test_a_command_says_without_a_warning_that_agreement_was_not_checked(name, learns):
+    keys = Mistake("" if learns else CHECKED).write()
+    code, printed, _ = command(name, keys, "--error", "all")
+    lines = [line for line in printed.lower().splitlines() if line.startswith("not c")]
+    assert (code, "agreement" in " ".join(lines)) == (0, not learns)
+
+
+def test_pytest_says_without_a_warning_that_agreement_was_not_checked(pytester):
+    tests = [
+        "from hypothesis import given, settings",
+        "from paxos_des.testing import assert_safe, runs",
+    ]
+    for name, body in {"lock": CHECKED, "log": ""}.items():
+        keys = Mistake(body).write(f"{name}.py")
+        tests += [
+            f"@settings(max_examples=2, database=None)\n@given(runs('own', **{keys!r}))",
+            f"def test_{name}(run): assert_safe(run)",
+        ]
+    pytester.makepyfile("\n".join(tests))
+    result = pytester.runpytest("-p", "no:cacheprovider", "--paxos-error", "all")
+    result.assert_outcomes(passed=2)
+    result.stdout.fnmatch_lines(["Not checked in 1 of the tests: agreement, because no node *"])

@@ -165,11 +165,6 @@ def _budget_of_start(_scenario_hash: int) -> _Budget:
     return _Budget(START_ACTIONS)
 
 
-def may_drop_calls(classes: tuple[type[Node], ...]) -> bool:
-    """Return whether a run of these classes may find a dropped call."""
-    return bool(_suspects(classes))
-
-
 def _suspects(classes: tuple[type[Node], ...]) -> list[_Suspect]:
     return [suspect for kind in classes if (suspect := _suspect_of(kind))]
 

@@ -11,13 +11,14 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
+from typing import Self
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
 from paxos_des.cluster.idle_settings.idle_faults import doubts_about_faults
 from paxos_des.cluster.idle_settings.idle_keys import Asked, Doubt, doubts_about_keys
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.support.diagnostics import Diagnostic, warn
+from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.support.nested_calls import call_variable, in_call
 
 SUBJECTS_SHOWN = 4
@@ -99,13 +100,14 @@ class SettingsWatch:
         self.open = [one for one in self.doubts if one.is_wrong is not True]
         self._unread = set(scenario.params)
 
-    def without_seed(self, scenario: Scenario) -> None:
+    def without_seed(self, scenario: Scenario) -> Self:
         """Add the doubts about a run with the default schedule."""
         keys = (
             key for key in RANDOM_KEYS if key in Asked(scenario).keys and getattr(scenario, key)
         )
         added = [Doubt(key, "the default schedule has no random faults") for key in keys]
         self.doubts, self.open = (*added, *self.doubts), added + self.open
+        return self
 
     @property
     def sentences(self) -> list[str]:
@@ -150,11 +152,11 @@ WATCH: ContextVar[SettingsWatch | None] = call_variable("WATCH", None)
 class IdleSettings:
     """Warns once of each setting that has had no effect in any of the scenarios that have it."""
 
-    def __init__(self, watches: Iterable[SettingsWatch] = ()) -> None:
-        self.watches = list(watches)
+    def __init__(self, watches: Iterable[SettingsWatch] = (), share: float = 0) -> None:
+        self.watches, self._share = list(watches), share
         self.told: set[str] = set()
 
-    def diagnostics(self, *, are_runs_over: bool = True, share: float = 0) -> list[Diagnostic]:
+    def diagnostics(self, *, are_runs_over: bool = True) -> list[Diagnostic]:
         """Return what is new about the settings that at least a `share` of the scenarios have."""
         if not any(watch.open for watch in self.watches):  # as after most runs
             return []
@@ -176,7 +178,7 @@ class IdleSettings:
         for subject, counts in reasons.items():
             true = (one for one in counts if one.rest or subject not in partly)
             one = max(true, key=counts.__getitem__)  # the reason that most scenarios have
-            is_idle = idle[subject] == asked[subject] >= share * len(self.watches)
+            is_idle = idle[subject] == asked[subject] >= self._share * len(self.watches)
             is_idle |= subject in observed
             if (is_idle or one.is_dropped_call) and subject not in self.told:
                 self.told.add(subject)
@@ -190,10 +192,6 @@ class IdleSettings:
             )
             for doubt, subjects in alike.items()
         ]
-
-    def warn(self, *, are_runs_over: bool = True) -> None:
-        for diagnostic in self.diagnostics(are_runs_over=are_runs_over):
-            warn(diagnostic)
 
 
 def _sentence_about(subjects: list[str], doubt: Doubt) -> str:

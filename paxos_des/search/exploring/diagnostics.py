@@ -4,6 +4,7 @@ supplies those about their code.
 
 from collections.abc import Iterator
 
+from paxos_des.cluster.diagnostics import after_runs
 from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
@@ -43,10 +44,9 @@ def of_ordinary_run(wanted: Scenario, scope: Scope, watch: SettingsWatch) -> lis
                 simulation.finish()
     except InputError:
         return []
-    collector = Collector("explore")
     # What holds only if all schedules show it is for the search to tell.
-    collector.add_run(one for one in simulation.diagnostics if KINDS[one.kind].runs < ALL)
-    return [*IdleSettings([watch]).diagnostics(), *collector.holding()]
+    found = (one for one in simulation.diagnostics if KINDS[one.kind].runs < ALL)
+    return list(after_runs(IdleSettings([watch]), Collector("explore", [found]).holding()))
 
 
 def _times_us(simulation: Simulation) -> Iterator[int]:
