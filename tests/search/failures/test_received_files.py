@@ -2,7 +2,7 @@
 
 import json
 import sys
-from importlib import import_module
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 
 import pytest
@@ -12,6 +12,7 @@ from paxos_des import Scenario, simulate
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.scenario import own_protocol
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.shell_commands import given_words, scenario_words
 from paxos_des.search.failures.tokens import token_of
 from paxos_des.testing.failures import assert_fixed
 
@@ -99,6 +100,17 @@ def test_a_failure_replays_from_the_folder_that_fuzz_wrote(monkeypatch):
     assert in_process("replay", "made.json")[0] == 1
 
 
+def test_a_printed_search_finds_the_code_from_the_current_folder(monkeypatch):
+    Path("received/found").mkdir()
+    naming("guest.py:Guest", "received/found/guest.json")
+    monkeypatch.chdir("received/found")
+    scenario = Failure.load("guest.json").scenario
+
+    for words in (scenario_words(scenario), given_words(scenario)):
+        file = words[words.index("--protocol") + 1].removesuffix(":Guest")
+        assert Path(file).samefile("../guest.py")
+
+
 def test_a_path_may_leave_the_current_folder_only_within_a_project(tmp_path):
     (tmp_path / "other").mkdir()
     (tmp_path / "other/guest.py").write_text(GUEST)
@@ -109,26 +121,24 @@ def test_a_path_may_leave_the_current_folder_only_within_a_project(tmp_path):
     assert in_process("replay", "named.json")[0] == 1
 
 
-@pytest.mark.parametrize("as_class", [False, True])
 @pytest.mark.parametrize("start", ["..", "{}"])
-def test_a_class_in_use_needs_no_trust_under_another_path(start, as_class, tmp_path, monkeypatch):
+def test_a_class_in_use_is_neither_refused_nor_imported_again(start, tmp_path):
     for folder in ("used", "unused"):
         (tmp_path / folder).mkdir()
+        (tmp_path / folder / "__init__.py").write_text(GUEST)
         (tmp_path / folder / "guest.py").write_text(GUEST)
-    with monkeypatch.context() as patch:
-        patch.chdir(tmp_path / "used")
-        if as_class:
-            patch.syspath_prepend(tmp_path / "used")
-            monkeypatch.delitem(sys.modules, "guest", raising=False)
-        kind = import_module("guest").Guest if as_class else "guest.py:Guest"
-        (kind,) = Scenario(protocol=kind).definition.classes
+    spec = spec_from_file_location("used_guest", tmp_path / "used/guest.py")
+    spec.loader.exec_module(module := module_from_spec(spec))
+    MARK.unlink()
+    Scenario(protocol=module.Guest)
     start = start.format(tmp_path)
 
     failure = Failure.load(naming(f"{start}/used/guest.py:Guest"))
 
-    assert failure.scenario.definition.classes == (kind,)
-    with pytest.raises(ValueError, match="outside your project"):
-        Failure.load(naming(f"{start}/unused/guest.py:Guest"))
+    assert failure.scenario.definition.classes == (module.Guest,)
+    for name in ("unused/guest.py:Guest", "used/guest.py:Modelled"):
+        with pytest.raises(ValueError, match="outside your project"):
+            Failure.load(naming(f"{start}/{name}"))
     assert not MARK.exists()
 
 
