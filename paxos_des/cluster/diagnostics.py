@@ -7,7 +7,6 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from paxos_des.checks.suite import CHECKS, Suite
-from paxos_des.checks.voting import VOTING_CHECKS
 from paxos_des.cluster.check_selection import checks_of
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.contact import why_no_contact
@@ -25,7 +24,7 @@ NOTHING_LEARNED = Diagnostic(
     "nothing-learned", "agreement", "nothing was learned in any run, so no histories were compared"
 )
 NO_VALUES = Diagnostic(NOTHING_LEARNED.kind, "votes", "")
-"""Every run without a learned value has this, with a text if its nodes report promises or votes."""
+"""Every run without a learned value has this, with a text if its nodes report votes."""
 NO_AGREEMENT = "agreement, because no node called learned"
 """What a tool lists as not checked if no run has learned anything."""
 _SAY_NOTHING = {"no-exceptions", "something-chosen", "liveness"}
@@ -77,7 +76,7 @@ def after_run(cluster: Cluster, suite: Suite, *, has_own_nodes: bool) -> Iterato
         passed = {name for name, one in suite.verdicts.items() if one == "ok"}
         text = NOTHING_LEARNED.text if suite.verdict == "ok" else ""  # or it has its own reason
         # A run without votes, as during a partition, must not refute those that have some.
-        yield NO_VALUES if passed.isdisjoint(VOTING_CHECKS) else replace(NO_VALUES, text=text)
+        yield replace(NO_VALUES, text=text) if "ballots" in passed else NO_VALUES
         if not text or passed <= _SAY_NOTHING:
             yield replace(NOTHING_LEARNED, text=text)
 
@@ -103,7 +102,7 @@ def after_runs(
     yield from never_ran(uncalled)
     for check in skipped:
         yield Diagnostic("never-ran", check, f"no schedule evaluated {check}")
-    if passed is not None and (passed <= _SAY_NOTHING or passed & {"agreement", *VOTING_CHECKS}):
+    if passed is not None and (passed <= _SAY_NOTHING or passed & {"agreement", "ballots"}):
         yield NOTHING_LEARNED
     for scenario, marks, protocol in reached:
         no_run = f"no run of {protocol}" if protocol else "no run"

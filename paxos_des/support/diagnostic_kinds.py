@@ -90,7 +90,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "no-contact": Kind("No node ever reaches another.", "Check that nodes send, and to whom.", ALL),
     "nothing-learned": Kind(
-        "Nodes promise or vote, or nothing else is checked, but none learns a value.",
+        "Nodes vote, or nothing else is checked, but none learns a value.",
         "Call `self.learned`.", ALL,
     ),
     "idle-setting": Kind(

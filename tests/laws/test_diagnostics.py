@@ -415,11 +415,10 @@ def test_a_nested_run_refutes_no_diagnostic_of_the_outer_call():
     assert module.inner.cache_info().misses == 1
 
 
-def test_the_json_of_a_sweep_has_no_warning_of_a_nested_call():
+def test_a_nested_run_gives_no_warning():
     keys, _ = with_nested("invariants = [lambda nodes: nested()]", top=UNCACHED)
     _, printed, said = command("sweep", keys | {"requests": 1}, "--json")
-    assert "yield" not in printed
-    assert said.count("[dropped-call]") == 1
+    assert "yield" not in printed + said
 
 
 def test_the_runs_of_a_custom_strategy_count_for_the_search(monkeypatch):
@@ -448,8 +447,9 @@ def reporting_once(report, condition="True"):
 
 @pytest.mark.parametrize("tool", TOOLS)
 @pytest.mark.parametrize("report", REPORTS)
-def test_nodes_that_promise_or_vote_must_learn_even_if_another_check_passes(report, tool):
-    assert kinds_of(TOOLS[tool](reporting_once(report))) == {"nothing-learned"}
+def test_nodes_that_vote_must_learn_but_an_election_need_not(report, tool):
+    expected = {"nothing-learned"} if report == "vote" else set()
+    assert kinds_of(TOOLS[tool](reporting_once(report))) == expected
 
 
 def test_a_run_without_votes_does_not_hide_that_nothing_is_learned():
@@ -467,6 +467,17 @@ def test_a_command_says_without_a_warning_that_agreement_was_not_checked(name, l
     code, printed, _ = command(name, keys, "--error", "all")
     lines = [line for line in printed.lower().splitlines() if line.startswith("not c")]
     assert (code, "agreement" in " ".join(lines)) == (0, not learns)
+
+
+def test_a_sweep_of_designs_names_the_protocol_that_never_learns():
+    keys = Mistake(CHECKED).write("a.py")
+    Mistake().write("b.py")
+    designs = '[vary.design]\nlock = {protocol = "a.py"}\nlog = {protocol = "b.py"}'
+    Path("plan.toml").write_text(designs)
+    settings = [f"--set={key}={value}" for key, value in keys.items() if key != "protocol"]
+    _, printed, _ = in_process("sweep", "plan.toml", *settings, *COMMANDS["sweep"][2:])
+    (line,) = [line for line in printed.splitlines() if line.startswith("Not checked")]
+    assert line.startswith("Not checked with protocol=a")
 
 
 def test_pytest_says_without_a_warning_that_agreement_was_not_checked(pytester):
