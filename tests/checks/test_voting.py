@@ -255,6 +255,14 @@ def test_a_violation_states_only_the_assumption_that_it_relies_on(hint):
     assert "--check safety" in run.explain().split("\n\n")[-2]
 
 
+@pytest.mark.parametrize("value", ["x", "y"])
+def test_a_slot_without_votes_gets_a_hint_only_if_its_value_has_some_elsewhere(value):
+    text = str(play((0, X), (1, X), (0, (1, value))).first_violation)
+
+    assert "no acceptor had voted in that slot" in text
+    assert ("same slot and value" in text) == (value == "x")
+
+
 @pytest.mark.usefixtures("no_fresh_process")
 def test_pytest_shows_the_assumption():
     with pytest.raises(AssertionError, match=r"for all slots.*PromiseMade\(ballot, slot\)"):

@@ -94,7 +94,13 @@ def with_overrides_collapsed(moments: Sequence[Moment], *, has_network: bool) ->
     counts = Counter(_TIMED[moment.kind] for moment in timing)
     if nouns := [pluralize(count, noun) for noun, count in counts.items()]:
         parts.append(f"adjust the timing of {join_names(nouns)}")
-    text = f"{'fault' if faults else 'override'}: {'; '.join(parts)} (`show --all`)"
+    last_us = series[-1].time_us
+    end = (
+        f"the last at {format_duration(last_us)}; "
+        if faults and last_us > series[0].time_us
+        else ""
+    )
+    text = f"{'fault' if faults else 'override'}: {'; '.join(parts)} ({end}`show --all`)"
     merged = replace(series[0], texts=(text,))
     return [merged if one is series[0] else one for one in moments if one not in series[1:]]
 

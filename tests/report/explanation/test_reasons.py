@@ -202,9 +202,44 @@ def test_all_and_the_data_keep_the_faults_and_the_table_that_a_summary_omits():
     whole, data = str(replace(told, is_whole=True)), str(told.to_json())
 
     assert "fault: start 3 partitions; duplicate 2 messages; adjust the timing" in str(told)
+    assert "(the last at 500 ms; `show --all`)" in str(told)
     for words, count in (("fault: separate", 3), ("fault: duplicate", 2), ("fault: crash", 1)):
         assert [text.count(words) for text in (str(told), whole, data)] == [0, count, count]
     assert ("\nslot 0 " in str(told), "\nslot 0 " in whole) == (False, True)
+
+
+class KeepsLogInProcess(Node):
+    def run(self):
+        log, self.rounds = {}, 0
+        while True:
+            yield self.sleep(0.1)
+            self.rounds += 1
+            self.learned(0, log.setdefault(0, f"value of {self.now:.1f}"))
+
+
+def test_a_restart_shows_the_value_that_a_local_variable_loses():
+    faults = [{"at": "150ms", "crash": "node-0", "duration": "10ms"}]
+    run = simulate(Scenario(protocol=KeepsLogInProcess, nodes=1, clients=0, faults=faults))
+
+    assert "del run's log[0] (was 'value of 0.1')" in run.explain()
+
+
+class SendsAfterWrite(Node):
+    def on_start(self):
+        self.storage["flag"] = True
+        self.set_timer("go", 0.01)
+
+    def on_timer(self, _):
+        self.storage["flag"] = True
+        self.send(self.peers, "hello")
+
+
+def test_a_step_whose_output_still_waits_for_the_disk_is_not_said_to_send_nothing():
+    keys = {"protocol": SendsAfterWrite, "clients": 0, "fsync": "5ms", "horizon": "12ms"}
+    text = simulate(Scenario(**keys)).explain(node="node-0")
+
+    assert "sends nothing" not in text
+    assert "waits for the disk until the end of the run" in text
 
 
 class Prepare(NamedTuple):
