@@ -185,3 +185,20 @@ def test_crashes_are_not_advised_to_give_a_single_node_a_second_learner():
 
     with pytest.warns(UserWarning, match="no two nodes .* add nodes with --set$"):
         explore(Scenario(protocol=Decides, nodes=1))
+
+
+class NeverYields(Node):
+    def on_start(self):
+        self.env.process(self.tick())
+
+    def tick(self):
+        yield self.env.timeout(0.2 * self.random.uniform(1, 2))
+        while True:
+            self.env.timeout(0.04)
+
+
+def test_an_endless_loop_after_a_random_delay_is_not_blamed_on_the_delay():
+    scenario = Scenario(protocol=NeverYields, nodes=1, event_limit=1_000)
+    found = explore(scenario, timeouts=1)
+
+    assert (found.verdict, found.failure.check) == ("violated", "no-exceptions")
