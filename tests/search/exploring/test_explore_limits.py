@@ -197,6 +197,7 @@ class NeverYields(Node):
             self.env.timeout(0.04)
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_an_endless_loop_after_a_random_delay_is_not_blamed_on_the_delay():
     scenario = Scenario(protocol=NeverYields, nodes=1, event_limit=1_000)
     found = explore(scenario, timeouts=1)
