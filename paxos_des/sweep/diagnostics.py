@@ -25,7 +25,7 @@ class TaskNotes(msgspec.Struct):
     runs: dict[int, list[Diagnostic]]  # by seed, for the runs without a violation
     doubts: list[str]  # see `SettingsWatch`
     never_ran: list[str]
-    reached: list[str] = []  # of the marks in `must_reach`
+    reached: list[str] = []  # the marks that any run has reached
     others: list[Diagnostic] = []
 
 

@@ -495,3 +495,11 @@ def test_pytest_says_without_a_warning_that_agreement_was_not_checked(pytester):
     result = pytester.runpytest("-p", "no:cacheprovider", "--paxos-error", "all")
     result.assert_outcomes(passed=2)
     result.stdout.fnmatch_lines(["Not checked in 1 of the tests: agreement, because no node *"])
+
+
+@pytest.mark.parametrize("ends", [False, True])
+def test_a_sweep_warns_of_a_recovery_only_if_none_ends(ends):
+    body = "must_reach = ['begins_recovery()']\n"
+    body += on_start("self.begins_recovery()" + "; self.ends_recovery()" * ends)
+    texts = [one.text for one in by_sweep(Mistake(body).write())]
+    assert any("no node recovered" in text for text in texts) == (not ends)
