@@ -13,7 +13,6 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import as_completed
-from math import inf
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import process_pool
@@ -31,44 +30,18 @@ ENOUGH_S = 20.0
 SHRINK_RUNS = 2_000
 ADVERSARIAL, PUMP_SEEDS = "paxos-2009-adversarial", 400
 
-KNOWN_MINIMUM = {
-    "accept-below-promise": 18, "accept-compares-with-vote-only": 18,
-    "accept-does-not-raise-promise": 24, "acceptor-state-expires": 19, "answers-before-fsync": 19,
-    "ballot-reuse": 16, "counts-promises-not-acceptors": 18, "counts-votes-across-ballots": 16,
-    "counts-votes-not-acceptors": 17, "crashes-on-duplicate-accept": 5, "flexible-sum-n": 23,
-    "float-majority": 2, "ignores-accepted-values": 18, "majority-of-even-is-half": 20,
-    "mixed-ballot-promises": 19, "nack-as-promise": 20, "noop-without-phase-1": 16,
-    "promise-compares-leader-first": 19, "promises-lower-ballots": 18,
-    "proposes-first-reported-vote": 24, "reads-last-promise-only": 18, "refuses-higher-accept": 4,
-    "reports-promised-ballot": 25, "volatile-promise": 19, "volatile-vote": 19,
-    "votes-ordered-by-leader": 25,
-}  # fmt: skip
-"""Number of events in the smallest failing schedule of a mutant that is known from elsewhere."""
-_DISK_EVENTS = "each completed fsync and the restart after the crash count as events here"
-LARGER_CORES = {
-    **dict.fromkeys(
-        ("answers-before-fsync", "ballot-reuse", "volatile-promise", "volatile-vote"), _DISK_EVENTS
-    ),
-    "votes-ordered-by-leader": "a leader starts a second round only after a Nack",
-}
-"""Why the causal core of a saved failure has more than two events above the known minimum."""
-
 
 def smallest_failure(name: str) -> Failure | None:
     """Return the smallest failure of some searches; None if they find nothing."""
     if name == ADVERSARIAL:
         return _failure_by_the_pump()
-    known_minimum = KNOWN_MINIMUM.get(name, 0)
     shrunk = []
     began_s = time.process_time()
     for failure in _failures(name):
-        shrunk.append(shrink(failure, runs_max=SHRINK_RUNS))
-        best = min(shrunk, key=lambda one: measure(one.failure))
-        if 0 < len(best.failure.core or ()) <= known_minimum:
-            return best.failure
+        shrunk.append(shrink(failure, runs_max=SHRINK_RUNS).failure)
         if time.process_time() - began_s > ENOUGH_S:
             break
-    return best.failure if shrunk else None
+    return min(shrunk, key=size_of, default=None)
 
 
 def _failure_by_the_pump() -> Failure | None:
@@ -90,7 +63,7 @@ def _failure_by_the_pump() -> Failure | None:
         failure = failure and _with_fewest_overrides(failure)
         if failure is not None:
             found.append(failure)
-    return min(found, key=measure, default=None)
+    return min(found, key=size_of, default=None)
 
 
 def _with_fewest_overrides(failure: Failure) -> Failure:
@@ -116,11 +89,6 @@ def size_of(failure: Failure) -> int:
     return len(failure.schedule) + len(failure.scenario.faults)
 
 
-def measure(failure: Failure) -> tuple[float, int]:
-    """Return the size of the causal core, then of the schedule: the smaller failure is better."""
-    return (len(failure.core) if failure.core else inf), size_of(failure)
-
-
 def make_schedule(name: str, *, replace: bool = False) -> str:
     """Write the file of a mutant, and return a line that describes the result."""
     found, path = smallest_failure(name), schedule_path(name)
@@ -129,21 +97,11 @@ def make_schedule(name: str, *, replace: bool = False) -> str:
     if path.exists() and not replace:
         old = Failure.load(path)
         is_valid = old.scenario.protocol == name and old.replay().digest == old.digest
-        if is_valid and measure(old) <= measure(found):
-            return f"{name}: kept the old file, {_describe(old)}"
+        if is_valid and size_of(old) <= size_of(found):
+            return f"{name}: kept the old file, {size_of(old)} overrides"
     path.parent.mkdir(exist_ok=True)
     dataclasses.replace(found, original=None).save(path)
-    return f"{name}: {_describe(found)}"
-
-
-def _describe(failure: Failure) -> str:
-    name = failure.scenario.protocol
-    core, known = len(failure.core or ()), KNOWN_MINIMUM.get(name)
-    text = f"{size_of(failure)} overrides, a core of {core} events"
-    if known is None or not core:
-        return text
-    wrong = (core > known + 2) != (name in LARGER_CORES)
-    return f"{text}, known minimum {known}" + wrong * "; check `LARGER_CORES`"
+    return f"{name}: {size_of(found)} overrides"
 
 
 def arguments(given: Sequence[str] | None) -> argparse.Namespace:

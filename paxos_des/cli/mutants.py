@@ -10,10 +10,9 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
 )
-from paxos_des.cli.files import new_folder
 from paxos_des.paxos.mutants import MUTANTS, mutant_named
 from paxos_des.paxos.mutants.mutant import GROUPS, Mutant, schedule_path
-from paxos_des.search.failures.shell_commands import plugin_options, shell_command
+from paxos_des.search.failures.shell_commands import new_folder, plugin_options, shell_command
 
 
 def mutants(*, name: str | None, as_json: bool) -> int:

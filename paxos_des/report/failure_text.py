@@ -25,7 +25,6 @@ from paxos_des.search.failures.failure import (
     SCHEDULES_BEFORE,
 )
 from paxos_des.search.failures.shell_commands import (
-    as_found,
     file_command,
     opener,
     path_word,
@@ -121,7 +120,7 @@ def summary_of_file(
 def replay_rows(failure: Failure, file: str) -> Iterator[str]:
     """Yield the commands that repeat a failure, each with its label."""
     yield f"replay     {file_command('replay', file, failure.scenario.protocol)}"
-    if as_found(failure) is not None:
+    if failure.original is not None:
         yield f"unshrunk   {replay_as_found(failure, file)}"
 
 

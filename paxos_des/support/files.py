@@ -23,7 +23,7 @@ from paxos_des.errors import (
 from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
-FAILURE_VERSION = 5
+FAILURE_VERSION = 6
 """docs/formats.md says what each version adds."""
 
 BYTES_MAX = 32_000_000

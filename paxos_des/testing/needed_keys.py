@@ -44,4 +44,4 @@ def with_needed_keys(failure: Failure, given_keys: AbstractSet[str]) -> Failure:
     simplest = Failure.of(scenario, failure.schedule, failure.check, failure.found)
     if simplest is None:
         return failure
-    return replace(simplest, core=failure.core, original=failure.original)
+    return replace(simplest, original=failure.original)

@@ -25,7 +25,7 @@ def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
 
     failure = Failure.load(path)
     assert code == 0
-    assert (len(failure.schedule), len(failure.core or ())) == (2, 18)
+    assert len(failure.schedule) == 2
     assert "from 37 to 2 overrides, after trying " in printed
     assert failure.replay().digest == failure.digest
     files = ["Duel 0.html", "Duel 0.json", "test_duel_0.py"]
@@ -86,7 +86,7 @@ def test_another_file_may_be_written(path: Path) -> None:
 
     document = json.loads(printed)
     assert code == 0
-    assert (document["before"], document["core"], document["is_minimal"]) == (37, 18, True)
+    assert (document["before"], document["is_minimal"]) == (37, True)
     assert document["failure"] == json.loads(out.read_text())
     assert path.read_bytes() == before
 

@@ -89,7 +89,7 @@ def test_formatting_and_other_code_are_no_edits():
 
 
 def test_a_file_that_is_not_edited_is_also_judged_as_it_was_found():
-    replace(small(), schedule=(), core=None).save(FILE)
+    replace(small(), schedule=()).save(FILE)
 
     code, found = replayed("--set", "clients=2")
 

@@ -12,8 +12,6 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.scheduled_run import run_scheduled
 from paxos_des.search import Failure
 from paxos_des.search.failures.possible_runs import is_possible
-from paxos_des.search.shrinking.causal_core import CausalCoreSearch
-from paxos_des.search.shrinking.executed_events import executed_events
 from paxos_des.search.shrinking.oracle import Oracle
 
 DUEL = Scenario.named("duel")
@@ -101,12 +99,10 @@ def failure_of(kind):
 
 
 TOOLS = {
-    "simulate": lambda it, _: simulate(it.scenario),
-    "scheduled": lambda it, _: run_scheduled(it.scenario, InOrderScheduler(), is_scripted=True),
-    "oracle": lambda it, _: Oracle(it),
-    "is_possible": lambda it, _: is_possible(it),
-    "executed_events": lambda it, _: executed_events(it),
-    "causal core": lambda it, events: CausalCoreSearch(it.scenario, it, 1).start(events),
+    "simulate": lambda it: simulate(it.scenario),
+    "scheduled": lambda it: run_scheduled(it.scenario, InOrderScheduler(), is_scripted=True),
+    "oracle": Oracle,
+    "is_possible": is_possible,
 }
 
 
@@ -114,13 +110,12 @@ TOOLS = {
 @pytest.mark.parametrize("tool", TOOLS)
 def test_an_interrupted_tool_leaves_no_node_to_the_garbage_collector(tool, kind, monkeypatch):
     failure = failure_of(kind)
-    events = executed_events(failure)
     monkeypatch.setattr(Notes, "running", ())
     monkeypatch.setattr(Notes, "error", KeyboardInterrupt)
 
     with no_collections():
         with pytest.raises(KeyboardInterrupt):
-            TOOLS[tool](failure, events)
+            TOOLS[tool](failure)
 
         assert Notes.running == ()
 
@@ -128,7 +123,6 @@ def test_an_interrupted_tool_leaves_no_node_to_the_garbage_collector(tool, kind,
 @pytest.mark.parametrize("tool", TOOLS)
 def test_the_garbage_collector_waits_until_a_library_is_judged_and_freed(tool, monkeypatch):
     failure, is_collecting = failure_of(Hosted), []
-    events = executed_events(failure)
     for name in ("end", "break_cycles"):
 
         def note(cluster, real=getattr(Cluster, name)):  # noqa: B008
@@ -137,7 +131,7 @@ def test_the_garbage_collector_waits_until_a_library_is_judged_and_freed(tool, m
 
         monkeypatch.setattr(Cluster, name, note)
 
-    TOOLS[tool](failure, events)
+    TOOLS[tool](failure)
 
     assert set(is_collecting) == {False}
     assert gc.isenabled()

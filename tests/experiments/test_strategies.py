@@ -50,6 +50,6 @@ def test_a_schedule_is_replaced_only_by_a_smaller_one(
     content = (tmp_path / "accept-below-promise.json").read_bytes()
     second = make_schedule("accept-below-promise")
 
-    assert first.startswith("accept-below-promise: 2 overrides, a core of 18 events")
+    assert first.startswith("accept-below-promise: 2 overrides")
     assert "kept the old file" in second
     assert (tmp_path / "accept-below-promise.json").read_bytes() == content

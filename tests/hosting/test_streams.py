@@ -156,7 +156,6 @@ def test_a_bug_shrinks_to_one_choice_of_the_system_and_its_twin_passes(kind, twi
     run = failing(scenario := pair(kind, **keys))
     small = shrink(Failure.of(scenario, run.schedule, "no-exceptions")).failure
     [sentence] = system_choices(small.schedule)
-    assert small.to_dict(has_words=False)["version"] == 5
     assert words in sentence
     assert len(small.schedule) <= 2
     for schedule in (run.schedule, small.schedule):

@@ -44,7 +44,7 @@ def test_explanation_and_schedule_each_fit_on_a_screen_apart_from_further_faults
     )
     hostile = replace(
         SMALL, message="\x1b[31m" + "y" * 9_000, schedule=(Choice(drop, True),) * 20,
-        core=({"a": 1},) * 50, found={"\x07": "z" * 9_000},
+        found={"\x07": "z" * 9_000},
     )  # fmt: skip
     for failure in (duel_failure(), hostile, *supposed_failures()):
         page, explanation = failure_page(failure), failure.explain().splitlines()

@@ -131,7 +131,6 @@ def test_a_stall_keeps_its_crashes_and_their_ends_and_its_random_timers(tmp_path
     shrink(first_failure(scenario)).failure.save(tmp_path / "stall.json")
     small = Failure.load(tmp_path / "stall.json")
 
-    assert small.to_dict()["version"] == 5
     assert {(one.kind, bool(one.duration_us)) for one in faults_of(small)} == {("crash", True)}
     assert len(small.schedule) <= 3
     assert_needs_its_bug(small, stalls.Election)

@@ -129,8 +129,4 @@ REDUCTIONS = Reductions(
     count_of=_count_of,
     renumber=_renumber,
     rename_list=_rename_ballot,
-    swapped_groups=(
-        "leader",
-        "client",
-    ),  # in the same round, the higher index has the higher ballot
 )

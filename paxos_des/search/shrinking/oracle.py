@@ -47,7 +47,6 @@ from paxos_des.search.failures.possible_runs import (
     why_impossible,
 )
 from paxos_des.search.failures.size_limits import ENTRIES_MAX
-from paxos_des.search.shrinking.causal_core import RUNS_MAX, Core, core_search
 from paxos_des.search.shrinking.choice_passes import complexity
 from paxos_des.search.shrinking.reductions import reductions_of
 from paxos_des.search.shrinking.scenario_passes import Schedule, changed_numbers, size_of, with_end
@@ -330,23 +329,6 @@ class Oracle:
         """Return the failure of a schedule; None if it does not replay."""
         given = self.failure
         return Failure.of(failing.scenario, failing.schedule, given.check, given.found)
-
-    def core_of(self, failure: Failure, events_max: float) -> Core:
-        """Search for a causal core with the rest of the budget, up to so many events."""
-        runs_max = int(min(RUNS_MAX, self._runs_max - self.runs))
-        search, core = None, Core()
-        try:
-            if search := core_search(failure, runs_max):
-                search.is_late = self._is_late
-                search.events_max = min(events_max, self._all_events_max - self.events)
-                core = search.find()
-        except Exception as error:  # noqa: BLE001 - with events in a new order, a protocol may raise anything
-            raise_if_from_outside(error)
-        if search is not None:
-            self.statistics["causal core"] = PassStatistics(1, search.runs, search.events)
-            self.runs += search.runs
-            self.events += search.events
-        return core
 
     @property
     def is_exhausted(self) -> bool:

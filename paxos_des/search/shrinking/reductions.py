@@ -27,7 +27,7 @@ def count_from_zero(fields: Sequence[str], messages: Messages) -> None:
 
 
 class Reductions(NamedTuple):
-    """What a protocol adds to `scenario_passes` and `causal_core`. The defaults serve any."""
+    """What a protocol adds to `scenario_passes`. The defaults serve any."""
 
     passes: tuple[Pass, ...] = ()
     shortening: tuple[Pass, ...] = ()
@@ -47,8 +47,6 @@ class Reductions(NamedTuple):
     concerns only the first argument of `Node.learned`."""
     rename_list: Callable[[str, list[Any], Rename], list[Any] | None] = lambda *_: None
     """Returns the list in a field with nodes renamed, if it has them in another form than names."""
-    swapped_groups: tuple[str, ...] = ("client",)
-    """Groups in which a causal core may swap nodes; those of the same index move together."""
 
 
 PLAIN_REDUCTIONS = Reductions()

@@ -21,7 +21,7 @@ simpler overrides and smaller scenarios that are tried violates the check: see `
 If the best result does not replay from its saved form, the result is the last one that does.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -45,8 +45,6 @@ from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.short_runs import with_progress_noted
 from paxos_des.search.failures.similar_runs import with_current_code
-from paxos_des.search.shrinking.causal_core import Core
-from paxos_des.search.shrinking.cuts import COSTLY
 from paxos_des.search.shrinking.oracle import (
     BudgetExhaustedError,
     FailingSchedule,
@@ -58,11 +56,6 @@ from paxos_des.sim.choices import Choice
 from paxos_des.support.display import display_str
 from paxos_des.support.time_limit import TimeIsUp, time_limit
 
-CORE_EVENTS, CORE_EVENTS_MAX = 3_000, 100_000
-"""What the causal core may take of a limited budget, and of an unlimited one. A core that is short
-enough to read rarely needs more."""
-NAMING_CORE_EVENTS = 10_000
-"""What it may take of a limited budget if it names the bug: see `signature`."""
 RESULT_S = 1.0
 """The runs that check the given failure and make the result may end so long after the deadline."""
 UNTOLD_S = 2.0
@@ -140,14 +133,9 @@ def shrink(
     teller = _ProgressTeller(oracle, None if guesses else on_progress, on_run)
     oracle.on_best = teller.on_best
     guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
-    core, is_limited = Core(), (events_max, seconds_max) != (None, None)
     try:
         with guessing(), time_limit(deadline_s - monotonic()):
             Shrinker(oracle).shrink()
-            if not is_limited:  # the core may take long
-                teller.tell()
-            if not is_limited or oracle.best.events <= COSTLY:
-                core = _core(oracle, is_limited=is_limited)
         is_minimal = not oracle.is_exhausted
     except (BudgetExhaustedError, TimeIsUp):
         pass
@@ -155,9 +143,8 @@ def shrink(
         was_interrupted = True
     try:
         with recognising_loops("same run"), time_limit(last_s - monotonic()):
-            if small := _result(oracle, oracle.best, is_finished=is_minimal):
-                small = replace(small, core=tuple(event.to_dict() for event in core) or None)
-            else:
+            small = _result(oracle, oracle.best, is_finished=is_minimal)
+            if small is None:
                 small, is_minimal = _earlier_result(oracle), False
     except TimeIsUp:
         small, is_minimal = teller.told, False
@@ -182,13 +169,6 @@ def _with_notes_for_replay(failure: Failure, deadline_s: float) -> Failure:
         if monotonic() < deadline_s:
             failure = with_note(failure)
     return failure
-
-
-def _core(oracle: Oracle, *, is_limited: bool) -> Core:
-    if (best := oracle.to_failure(oracle.best)) is None:
-        return Core()
-    events = NAMING_CORE_EVENTS if is_named_when_shrunk(oracle.failure) else CORE_EVENTS
-    return oracle.core_of(best, events if is_limited else CORE_EVENTS_MAX)
 
 
 def _earlier_result(oracle: Oracle) -> Failure:
@@ -284,8 +264,7 @@ def signature(failure: Failure, *, by_cause: bool = False) -> str:
     cause = failure.violation.cause
     labels: list[str] = []
     if not by_cause and is_named_when_shrunk(failure):
-        core = failure.core
-        labels = sorted(set(map(_label, failure.schedule))) if core is None else _core_labels(core)
+        labels = sorted(set(map(_label, failure.schedule)))
     parts = [failure.scenario.protocol, [*cause, *labels]]
     digest = blake2b(msgspec.json.encode(parts), digest_size=5).hexdigest()
     return f"{failure.check}-{digest}"
@@ -309,13 +288,3 @@ def _label(override: Choice) -> str:
         if str(override.answer).startswith("{"):
             about = " ".join(sorted(msgspec.json.decode(str(override.answer))))
     return " ".join((key.kind, *(name.partition("-")[0] for name in key.place), str(about)))
-
-
-def _core_labels(core: Iterable[dict[str, Any]]) -> list[str]:
-    labels: set[str] = set()
-    for event in core:
-        node, peer = (str(event.get(end, "")).partition("-")[0] for end in ("node", "peer"))
-        content = event.get("message", event.get("timer"))
-        kind = content.get("type", content.get("name", "")) if isinstance(content, dict) else ""
-        labels.add(f"{event.get('event')} {node} {peer} {kind}")
-    return sorted(labels)

@@ -5,9 +5,9 @@ another order, and the rest of the schedule no longer fits. A *timed script* lis
 order instead, each with its cause and with the time since then. If some are removed, the others
 keep their order, and wait for each other if need be.
 
-Unlike a script of `event_script`, it cannot produce an impossible run. An event waits no longer
-than its link, timer or disk allows, and then happens by itself. Only a message on a link with
-losses may never arrive. So each run is also that of an ordinary schedule.
+A script cannot produce an impossible run. An event waits no longer than its link, timer or disk
+allows, and then happens by itself. Only a message on a link with losses may never arrive. So each
+run is also that of an ordinary schedule.
 """
 
 from collections import defaultdict

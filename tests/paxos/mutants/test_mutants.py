@@ -11,7 +11,6 @@ from failures import removable
 from shell import in_process
 from sizes import one_per_check, sized
 
-from experiments.strategies.schedules import KNOWN_MINIMUM, LARGER_CORES
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import known_checks
@@ -23,9 +22,6 @@ from paxos_des.paxos.mutants.mutant import SCHEDULES
 from paxos_des.scenario.protocols import registered
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.possible_runs import why_impossible
-
-ABOVE_LEAST = 2
-"""A causal core may have so many events more than the smallest known one without a reason."""
 
 ONLY_SEEN_BY = {
     "agreement": "snapshot-install-keeps-hash",
@@ -186,17 +182,6 @@ def test_a_saved_trace_is_judged_as_its_run_was(
         if check != "liveness":  # which says until when the state repeats: a trace ends earlier
             violations = json.loads(msgspec.json.encode(run.violations))
             assert document["violations"] == violations, name
-
-
-def test_a_core_is_as_small_as_known_or_there_is_a_reason(
-    failures: dict[str, Failure],
-) -> None:
-    for name in MUTANTS:
-        core = failures[name].core
-        known = KNOWN_MINIMUM.get(name)
-        is_larger = bool(known and core) and len(core or ()) > (known or 0) + ABOVE_LEAST
-
-        assert is_larger == (name in LARGER_CORES), name
 
 
 def test_no_part_of_a_schedule_can_be_removed(failures: dict[str, Failure]) -> None:

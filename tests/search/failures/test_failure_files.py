@@ -43,7 +43,7 @@ def document() -> Document:
 def test_what_is_loaded_is_what_was_saved(tmp_path: Path) -> None:
     """Of every shipped scenario, and with every kind of decision."""
     path = tmp_path / "it.json"
-    empty = replace(duel_failure(), schedule=(), core=({"says": "nothing"},))
+    empty = replace(duel_failure(), schedule=())
     shipped = [replace(empty, scenario=Scenario.named(name)) for name in Scenario.names()]
     kinds = set()
     for failure in (duel_failure(), *supposed_failures(), *shipped):
@@ -165,9 +165,9 @@ KEY = ("schedule", 2, "key")
 REFUSED: tuple[tuple[str, Edit], ...] = (
     ("format: expected 'paxos-des-failure', got 'paxos-des-other'",
      put("format", value="paxos-des-other")),
-    ("version: expected 1 to 5, got 6 (written by a later version", put("version", value=6)),
-    ("version: expected 1 to 5, got 0", put("version", value=0)),
-    ("version: expected 1 to 5, got True", put("version", value=True)),
+    ("version: expected 1 to 6, got 7 (written by a later version", put("version", value=7)),
+    ("version: expected 1 to 6, got 0", put("version", value=0)),
+    ("version: expected 1 to 6, got True", put("version", value=True)),
     *((f"missing required field {key}", without(key))
       for key in ("scenario", "protocol", "violation", "schedule", "digest")),
     ("did you mean 'accept-below-promise'?", unregistered),
@@ -196,7 +196,6 @@ REFUSED: tuple[tuple[str, Edit], ...] = (
      put("violation", "what", value="x" * 100_000)),
     ("digest: expected str matching regex '^[0-9a-f]{64}$', got 'abc'", put("digest", value="abc")),
     ("found: expected object, got 7", put("found", value=7)),
-    ("core, item 0: expected object, got 7", put("core", value=[7])),
     ("schedule: expected array, got {}", put("schedule", value={})),
     ("schedule, override 1: expected object, got 'x'", put("schedule", value=["x"])),
     ("schedule, override 4: expected a key of its own, got the key of override 1", twice),

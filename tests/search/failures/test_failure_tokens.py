@@ -6,7 +6,7 @@ import pytest
 from failures import duel_failure
 from shell import assert_refuses, in_process
 
-from paxos_des import Scenario, simulate
+from paxos_des import Scenario, __version__, simulate
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search.failures import Failure
@@ -25,7 +25,7 @@ def test_a_token_stands_for_the_same_failure() -> None:
 
         found = failure_of(token(name))
 
-        assert found == replace(failure, found={}, core=None), name
+        assert found == replace(failure, found={"version": __version__}), name
 
 
 def test_a_failure_with_many_overrides_has_none() -> None:

@@ -148,7 +148,6 @@ def test_a_file_without_details_is_still_the_same_bug(error, monkeypatch):
     failure = Failure.of(Scenario(protocol=Raises, requests=0), (), "no-exceptions")
     old = replace(failure, _details=None)
 
-    assert old.to_dict()["version"] == 4
     assert is_same_bug(failure.violation, old)
     assert Failure.from_dict(old.to_dict(), "file", trust=True).violation == failure.violation
 

@@ -37,14 +37,13 @@ def test_aligned_cuts_shrink_the_run_that_was_found():
     assert len(small.schedule) <= 12
 
 
-def test_a_failure_of_raft_gets_few_overrides_and_a_causal_core():
+def test_a_failure_of_raft_gets_few_overrides():
     shrunk = shrink(raft_failure("ForgottenVote", 249))
     small, passes = shrunk.failure, shrunk.statistics.values()
 
     assert shrunk.before > 800
     assert len(small.schedule) <= 12
     assert is_possible(small)
-    assert {"crash", "restart"} <= {event["event"] for event in small.core}
     assert sum(one.runs for one in passes) + 1 == shrunk.runs
     assert sum(one.removed for one in passes) == shrunk.before - len(small.schedule)
 
@@ -218,30 +217,12 @@ def test_aligned_cuts_give_no_wait_the_time_of_a_wait_with_another_range(monkeyp
     assert not any(run.is_mistimed for run in runs)
 
 
-class Overflowing(Node):
-    count = 0
-
-    def on_request(self, request):
-        self.count += 1
-        assert self.count < 300
-        self.reply(request)
-
-
-def test_a_bug_that_depends_on_hundreds_of_events_gets_no_core():
-    scenario = Scenario(protocol=Overflowing, nodes=1, requests=300, max_in_flight=1)
-    shrunk = shrink(Failure.of(scenario, (), "no-exceptions"))
-
-    assert (shrunk.is_minimal, shrunk.failure.core) == (True, None)
-    assert shrunk.statistics["causal core"].runs <= 2
-
-
-@pytest.mark.parametrize(("untold_s", "limits"), [(0, {"events_max": 10**6}), (1e9, {})])
-def test_a_smaller_scenario_is_told_before_the_end(monkeypatch, untold_s, limits):
-    monkeypatch.setattr("paxos_des.search.shrinking.shrink.UNTOLD_S", untold_s)
+def test_a_smaller_scenario_is_told_before_the_end(monkeypatch):
+    monkeypatch.setattr("paxos_des.search.shrinking.shrink.UNTOLD_S", 0)
     monkeypatch.setattr("paxos_des.search.shrinking.shrink.process_time", lambda: 0)
     scenario = COUNTING.replace(protocol=VolatileCounter, requests=40, faults=[crash("50ms")])
     told = []
-    small = shrink(Failure.of(scenario, (), "never-falls"), on_progress=told.append, **limits)
+    small = shrink(Failure.of(scenario, (), "never-falls"), on_progress=told.append)
 
     assert told[-1].scenario == small.failure.scenario
     assert small.failure.scenario.requests < 40

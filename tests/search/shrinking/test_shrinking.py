@@ -122,21 +122,6 @@ def test_no_smaller_failure_violates_the_same_check() -> None:
                     assert not violated_by(*smaller, check), (case, way)
 
 
-def test_a_duel_shrinks_to_the_events_that_two_ballots_need() -> None:
-    """Each ballot needs a request, 2 Prepares, 2 Promises and 2 Accepts. To violate agreement, each
-    leader also receives 2 Accepteds.
-    """
-    scenario = DUEL.replace(protocol="accept-below-promise")
-    schedule = simulate(scenario, seed=0, checks=("chosen-once",)).schedule
-    chosen = Failure.of(scenario, schedule, "chosen-once")
-    assert chosen is not None
-    core = shrink(chosen).failure.core
-
-    assert core is not None
-    assert len(core) == 14
-    assert len(shrunk("a promise ignored").failure.core or ()) == 18
-
-
 def test_a_long_run_is_replaced_by_a_short_one() -> None:
     mutant = MUTANTS["old-quorum-dropped-early"]
     schedule = simulate(mutant.scenario, seed=2, checks=(mutant.check,)).schedule
@@ -230,18 +215,6 @@ def test_a_result_that_is_cut_short_says_so_until_it_is_shrunk_to_the_end() -> N
 
     assert "shrinking 'cut short'" in failure_page(cut)
     assert "cut short" not in failure_page(shrink(cut).failure)
-
-
-def test_the_search_for_the_core_is_within_the_budget() -> None:
-    whole = shrunk("a promise ignored")
-    before_core = whole.runs - whole.statistics["causal core"].runs
-
-    for runs in (0, 1, 5):
-        cut = shrink(first_failure("a promise ignored"), runs_max=before_core + runs)
-
-        assert (cut.runs, cut.is_minimal) == (before_core + runs, False)
-        assert cut.failure.schedule == whole.failure.schedule
-        assert bool(cut.failure.core) == bool(runs)
 
 
 def test_a_long_run_of_paxos_is_replaced_by_one_in_which_all_leaders_compete() -> None:

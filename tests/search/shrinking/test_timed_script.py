@@ -8,13 +8,10 @@ from pages import ROOT
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.faults.fault_injector import injection
-from paxos_des.cluster.scheduled_run import without_timed_faults
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.possible_runs import could_be_drawn, is_possible
-from paxos_des.search.shrinking.causal_core import CausalCoreSearch
 from paxos_des.search.shrinking.cuts import replace_nemesis, without_nemesis
-from paxos_des.search.shrinking.executed_events import executed_events
 from paxos_des.search.shrinking.oracle import BudgetExhaustedError, Oracle
 from paxos_des.search.shrinking.scenario_passes import as_schedule_faults
 from paxos_des.search.shrinking.script_cuts import ScriptCutter
@@ -145,11 +142,3 @@ def test_a_scripted_run_ends_when_the_time_is_up(monkeypatch):
         oracle.follow(failure.scenario, run)
 
     assert 0 < len(run.steps) < 200
-
-
-def test_a_causal_core_tells_messages_apart_that_have_no_simple_field():
-    """Those of CASPaxos have only tuples, so they are named by their number on the link."""
-    failure = busy_failure(46)
-    search = CausalCoreSearch(without_timed_faults(failure.scenario), failure, 1)
-
-    assert search.replay_script(executed_events(failure)) is not None
