@@ -181,6 +181,10 @@ class SomethingChosen(Check):
         has_learned = self._learned.has_command and not self._needs_answer
         return "ok" if self._is_answered or has_learned else "unknown"
 
+    @property
+    def lacks_answer(self) -> bool:
+        return not (self._is_answered or self._awaits_slots)
+
     def why_unknown(self) -> str:
         missing = "only no-ops are learned" if self._learned.first else "nothing is learned"
         if self._needs_answer:

@@ -26,7 +26,7 @@ class Kind(NamedTuple):
     example: str
     remedy: str
     runs: float = ANY  # the fraction of the runs that must show it
-    strict: Literal["violated", "unknown"] | None = None  # the verdict in strict mode
+    level: Literal["advice", "serious", "unknown"] = "advice"  # see `decide` and `Policy.of`
     skipped_by: Mapping[str, str] = {}  # the tools that cannot know it, each with the reason
     category: type[Warning] = UntestedWarning
 
@@ -40,7 +40,7 @@ KINDS: Mapping[str, Kind] = {
     "lost-write": Kind(
         "A node acknowledges a `put` that [never reaches the log](checks.md#lost-writes).",
         "Reply only after the request is learned.",
-        strict="violated", skipped_by=_NO_RESPONSES, category=LostWriteWarning,
+        level="serious", skipped_by=_NO_RESPONSES, category=LostWriteWarning,
     ),
     "unchecked-write": Kind(
         "An acknowledged `transfer`, which may be a write, never reaches the log.",
@@ -48,36 +48,42 @@ KINDS: Mapping[str, Kind] = {
     ),
     "ignored-attribute": Kind(
         "Learned dataclasses differ only in an attribute that is not a field.",
-        "Declare the field.", strict="unknown",
+        "Declare the field.", level="unknown",
     ),
     "foreign-code": Kind(
         "`import messages` gets another project's `messages.py`.",
-        "Test each project separately, or make each a package.", strict="unknown",
+        "Test each project separately, or make each a package.", level="unknown",
     ),
     "stale-code": Kind(
         "You edit a helper module after importing it.",
         "Reload it, or restart Python.", category=InputWarning,
     ),
     "never-ran": Kind(
-        "A check or handler (`run`, `on_*`, `handle*` or an overridden Paxos method) never runs.",
-        "Correct its name, or enable the faults that it needs.", ALL, "unknown",
+        "A handler (`run`, `on_*`, `handle*` or an overridden Paxos method) never runs.",
+        "Correct its name, or enable the faults that it needs.", ALL, "serious",
         _NO_COVERAGE | {"sweep": "it injects few faults, so it checks only Paxos variants"},
     ),
-    "unused-member": Kind("A class declares `invariant`, not `invariants`.", "Rename it."),
+    "unused-member": Kind(
+        "A class declares `invariant`, not `invariants`.", "Rename it.", level="unknown",
+    ),
+    "untested": Kind(
+        "A declared check is never evaluated, or has no chance to fail.",
+        "Widen the search as suggested, or select other checks.", level="unknown",
+    ),
     "unreached-mark": Kind(
         "No run reaches a mark in `must_reach`.",
-        "Try more seeds or other faults.", ALL, skipped_by=_NO_COVERAGE,
+        "Try more seeds or other faults.", ALL, "unknown", skipped_by=_NO_COVERAGE,
     ),
     "dropped-call": Kind(
         "`self.sleep(5)` lacks `yield`, or a generator is never started.",
-        "Yield it, or start it as a process.",
+        "Yield it, or start it as a process.", level="unknown",
     ),
     "unrun-environment": Kind(
-        "A node creates its own `simpy.Environment`.", "Use `self.env`.", COMMON,
+        "A node creates its own `simpy.Environment`.", "Use `self.env`.", COMMON, "unknown",
     ),
     "starved-process": Kind(
         "`on_message` consumes the messages that a process is waiting for.",
-        "Handle each message type in one place.", COMMON,
+        "Handle each message type in one place.", COMMON, "unknown",
     ),
     "long-timer": Kind(
         "`sleep(150)` outlasts the horizon.", "Give times in seconds.", COMMON,
@@ -85,13 +91,17 @@ KINDS: Mapping[str, Kind] = {
     ),
     "slow-start": Kind(
         "The protocol is idle until the faults have ended.",
-        "Set `time_unit`, or make the faults last longer.", NEARLY_ALL,
+        "Set `time_unit`, or make the faults last longer.", NEARLY_ALL, "unknown",
         skipped_by=_ONE_RUN | _NO_CLOCK,
     ),
     "no-contact": Kind("No node ever reaches another.", "Check that nodes send, and to whom.", ALL),
     "nothing-learned": Kind(
         "Nodes vote, or nothing else is checked, but none learns a value.",
-        "Call `self.learned`.", ALL,
+        "Call `self.learned`.", ALL, "unknown",
+    ),
+    "no-response": Kind(
+        "Clients send requests, but none is answered.", "Call `self.reply`.", ALL, "unknown",
+        _NO_RESPONSES,
     ),
     "idle-setting": Kind(
         "A key or fault affects no run, such as a crash after the horizon.",
@@ -113,10 +123,7 @@ KINDS: Mapping[str, Kind] = {
     ),
     "hidden-state": Kind(
         "A module-level counter makes a sweep's runs irreproducible, or hosted nodes share state.",
-        "Keep state in the node.",
-        skipped_by=dict.fromkeys(
-            ("run", "fuzz", "hypothesis", "explore"), "it affects the verdict instead, if noticed"
-        ),
+        "Keep state in the node.", level="unknown",
     ),
     "biased-measurement": Kind(
         "A sweep's throughput includes the start-up.", "Set the suggested key.",
@@ -131,5 +138,5 @@ KINDS: Mapping[str, Kind] = {
         category=InputWarning,
     ),
 }  # fmt: skip
-QUIET_KINDS = ("slow-start", "no-contact", "nothing-learned")
-"""A protocol may be meant to show these, so a function records them without a Python warning."""
+QUIET_KINDS = ("slow-start", "no-contact", "nothing-learned", "no-response")
+"""Faults alone can cause these, so a function records them without a Python warning."""

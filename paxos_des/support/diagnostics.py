@@ -1,7 +1,8 @@
 """Warnings about a user's protocol, scenario or measurement, from their detector to the user.
 
 A detector returns `Diagnostic` records, a `Collector` keeps those that enough runs show, and `warn`
-reports one. Each tool works inside `reporting`, which applies `ignore`, `error` and `strict`.
+reports one. Each tool works inside `reporting`, which applies `ignore`, `error` and `strict`, and
+gets its verdict from `decide`.
 """
 
 import sys
@@ -71,6 +72,25 @@ class Collector:
                 yield Diagnostic(kind, subject, text)
 
 
+class Decision(NamedTuple):
+    """The verdict of a command, function or test."""
+
+    verdict: _Verdict
+    reason: str | None
+
+
+def decide(
+    verdict: _Verdict, diagnostics: Iterable[Diagnostic], reason: str | None = None
+) -> Decision:
+    """Combine what the checks say, and their `reason`, with a reporter's diagnostics. A pass is
+    "unknown" if one of them shows that the user's code or check did not run.
+    """
+    doubts = [str(one) for one in diagnostics if KINDS[one.kind].level == "unknown"]
+    if verdict == "ok" and doubts:
+        return Decision("unknown", "; ".join(doubts))
+    return Decision(verdict, reason)
+
+
 class StrictResult(NamedTuple):
     """The verdict if some findings are errors, and the findings that caused it."""
 
@@ -93,21 +113,23 @@ class Policy(NamedTuple):
             raise InputError(mismatch(name, "it in either ignore or error", "both"))
         if "all" in ignored:
             ignored = KINDS.keys() - fatal
-        fatal |= {name for name in KINDS if "all" in fatal or (strict and KINDS[name].strict)}
+        if "all" in fatal:
+            fatal |= KINDS.keys()
+        if strict:
+            fatal |= {name for name, kind in KINDS.items() if kind.level != "advice"}
         return cls(frozenset(ignored), frozenset(fatal - ignored - {"all"}), strict)
 
     def judge(
         self,
         verdict: _Verdict,
-        diagnostics: Iterable[Diagnostic],
+        diagnostics: Collection[Diagnostic],
         reason_for: Callable[[Diagnostic], str] = attrgetter("kind"),
     ) -> StrictResult:
+        """Return the verdict of `decide`, or "unknown" if some advice is an error."""
         errors = [one for one in diagnostics if one.kind in self.fatal]
         if verdict == "violated" or not errors:
-            return StrictResult(verdict, [])
-        worst = [one for one in errors if KINDS[one.kind].strict == "violated"]
-        reasons = list(dict.fromkeys(map(reason_for, worst or errors)))
-        return StrictResult("violated" if worst else "unknown", reasons)
+            return StrictResult(decide(verdict, diagnostics).verdict, [])
+        return StrictResult("unknown", list(dict.fromkeys(map(reason_for, errors))))
 
     def over(self, base: "Policy") -> "Policy":
         ignored, fatal = (base.ignored - self.fatal), (base.fatal - self.ignored)
@@ -177,6 +199,8 @@ def reporting(policy: Policy = NO_POLICY, *, is_silent: bool = False) -> Iterato
         if outer is None and not is_silent:
             # An error in a callback would change the outer verdict, but not in a worker process.
             policy = policy.over(Policy(session.ignored) if is_nested() else session)
+        elif outer is not None and not is_silent:  # a waiver also holds for inner results
+            policy = policy.over(Policy(outer.policy.ignored))
         with in_call({_REPORTER: (reporter := Reporter(policy, outer, is_silent))}):
             yield reporter
 
@@ -203,7 +227,7 @@ def warn(
                 outermost.unshown.append(one)
             else:
                 warnings.warn(_warning(one.text, one, category), stacklevel=_level_of_user())
-    reporter.raise_errors()  # inside a tool, this reporter has no policy
+    reporter.raise_errors()  # inside a tool, no kind is fatal for this reporter
 
 
 def _warning(text: str, of: Diagnostic | None, category: type[Warning] | None = None) -> Any:  # noqa: ANN401 - it gets attributes
