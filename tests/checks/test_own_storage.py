@@ -256,19 +256,11 @@ def test_a_name_that_the_base_class_has_taken_is_explained():
     assert "storage['votes']: expected a dict, as the class or" in run.first_violation.message
 
 
-@pytest.mark.parametrize(
-    ("rules", "verdict", "check"),
-    [
-        ({}, "ok", "durability"),
-        ({"role_rules": "v1"}, "ok", "durability"),
-        ({"record_rules": "v1"}, "not checked", "reported-votes"),
-    ],
-)
-def test_further_data_does_not_hide_a_lost_vote(rules, verdict, check, monkeypatch):
-    scenario = CRASHES.replace(protocol=Counts, **rules)
-    assert simulate(scenario, seed=0).verdicts["durability"] == verdict
+def test_further_data_does_not_hide_a_lost_vote(monkeypatch):
+    scenario = CRASHES.replace(protocol=Counts)
+    assert simulate(scenario, seed=0).verdicts["durability"] == "ok"
     monkeypatch.setattr(Counts, "bug", "votes")
-    assert first_failure(scenario).first_violation.check == check
+    assert first_failure(scenario).first_violation.check == "durability"
 
 
 @pytest.mark.parametrize("kind", [NoDisk, OneRecord])
@@ -297,14 +289,13 @@ DELETE = (DurableEvent, "votes", 0, None, True)
         ([RECORD, DELETE, (RecoverEvent,)], ["durability"]),
     ],
 )
-@pytest.mark.parametrize("rules", ["v1", "v2"])
-def test_only_what_the_trace_proves_is_violated(steps, violated, rules):
-    assert violated_by(steps, rules) == violated
+def test_only_what_the_trace_proves_is_violated(steps, violated):
+    assert violated_by(steps) == violated
 
 
-def violated_by(steps, rules="v2"):
+def violated_by(steps):
     """Return the checks that the steps of an acceptor violate, after two proposals."""
-    scenario = Scenario(protocol=OneRecord, role_rules=rules)
+    scenario = Scenario(protocol=OneRecord)
     suite = make_saved_suite(scenario, ["promises", "reported-votes", "durability"])
     entries = [
         SendEvent(at, 0, f"leader-{at}", ("acceptor-0",), Accept(0, ballot, NOOP), [])

@@ -231,10 +231,6 @@ def test_a_vote_counts_exactly_if_it_survives_a_crash(when, fsync):
         assert (events.count("crash"), events.count("emit")) == (1, 1), seed
 
 
-def test_a_saved_run_keeps_the_rule_that_every_vote_needs_phase_1():
-    assert broken(play(*HISTORIES["no phase 1, chosen value"][1], rules=1)) == {"proposals"}
-
-
 HINTS = {
     "PromiseMade(ballot, slot)": [(0, TWO), (0, X)],
     "without a slot": [(0, ONE), (0, PromiseMade(2, 5)), (1, Y)],

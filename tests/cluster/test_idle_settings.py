@@ -2,7 +2,6 @@
 
 import copy
 import warnings
-from dataclasses import dataclass
 from typing import NamedTuple
 
 import pytest
@@ -88,7 +87,6 @@ FAILURES = {"node": "node-1", "time_to_failure": "30ms", "time_to_repair": "5ms"
         ({"fsync": "1ms"}, "nothing was written"),
         ({"disks": "on"}, "nothing was written"),
         ({"params": {"spare": 2}}, "no node read self.params['spare']"),
-        ({"default_random": "same"}, "self.random"),
         ({"disk_faults": {"torn": 0.5}, **faults({"crash": "node-1"})}, "nothing was written"),
         (faults({"clock-jump": "node-1", "amount": "1s"}), "wall_clock"),
         (faults({"corrupt": "node-1", "duration": "1ms"}), "nothing was written"),
@@ -96,8 +94,6 @@ FAILURES = {"node": "node-1", "time_to_failure": "30ms", "time_to_repair": "5ms"
         (faults({"disk-latency": "node-1", "amount": "1ms"}), "nothing was written"),
         (faults({"wipe": "node-1"}), "beyond a crash"),
         (faults({"crash": "node-1", "when": "before-durable"}), "nothing was written"),
-        ({"rules": 3, **faults({"pause": "primary"})}, "so it hit node-2"),
-        ({"rules": 3, **faults({"partition": "primary-alone"})}, "believes"),
         (nemesis(kinds=["disk-latency", "cut"]), "disk-latency in nemesis.kinds"),
         ({"random_failures": [FAILURES | {"fault": "wipe"}]}, "beyond a crash"),
     ],
@@ -343,28 +339,6 @@ class Mixin:
     wall_clock = "mine"
 
 
-class Assigns(Talks):
-    def on_start(self):
-        self.wall_clock = getattr(self, "wall_clock", "mine")
-
-
-class Inherits(Talks, Mixin):
-    pass
-
-
-@dataclass
-class Declares(Talks):
-    wall_clock: str
-    other: int
-
-
-def test_a_class_keeps_its_own_wall_clock():
-    assigns = Assigns()
-    assigns.on_start()
-
-    assert assigns.wall_clock == Inherits().wall_clock == Declares("mine", 1).wall_clock == "mine"
-
-
 def test_explore_refuses_the_wall_clock():
     with pytest.raises(InputError, match="it reads the time"):
         explore(own(UsesAll))
@@ -527,7 +501,6 @@ ROUND_TRIPS = {one: {other: "2ms" for other in "abc" if other != one} for one in
     ("make", "keys", "why"),
     [
         (own, {"clients": 2}, "clients has no effect: no client sends"),
-        (own, {"program_rules": "v1"}, "it needs a Program"),
         (own, nemesis(kinds=["clock-jump"], lasts=["1ms", "2ms"]), "nemesis.lasts has no"),
         (own, nemesis(kinds=["clock-rate"], drift=0), "nemesis.drift is 0"),
         (own, nemesis(kinds=["cut"]) | {"nodes": 1}, "no such link"),

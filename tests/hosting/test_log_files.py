@@ -15,7 +15,6 @@ from programs import results_of, scenario_of
 
 from paxos_des import Program, simulate
 from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.errors import NotSimulatedError
 
 HANDLERS = {
     "plain": logging.FileHandler,
@@ -106,17 +105,3 @@ def test_records_that_nobody_looks_at_do_not_change_the_run(kind):
         ).digest
 
     assert digest(0) == digest(3)
-
-
-@pytest.mark.parametrize(
-    "look",
-    [
-        os.fsync,
-        lambda _: Path("log").open(),
-        lambda _: os.stat("log"),
-        lambda _: os.rename("log.1", "b"),
-    ],
-)
-def test_with_the_old_rules_a_log_file_is_not_simulated(look):
-    with pytest.raises(NotSimulatedError, match=r"of a log file.*test_log_files"):
-        results_of(lambda _: look(logging.FileHandler("log").stream), program_rules="v1")

@@ -160,14 +160,9 @@ def test_the_failure_of_a_kept_task_is_shrunk_and_shown(tmp_path):
     assert (small.scenario.faults, small.replay().digest) == ((), small.digest)
 
 
-def test_a_failure_is_replayed_with_the_rules_that_it_was_saved_with():
-    old, new = (
-        Failure.of(keeping(go_on, program_rules=one), (), "no-exceptions") for one in ("v1", "v2")
-    )
-    document = old.to_dict()
-    del document["scenario"]["program_rules"], document["scenario"]["rules"], document["checksum"]
-    assert Failure.from_dict(document, "old").replay().first_violation.time_us == FAILS_US
-    assert failure_of(token_of(new, 10_000)).time_us == HORIZON_US
+def test_the_token_of_a_kept_task_fails_at_the_horizon():
+    failure = Failure.of(keeping(go_on), (), "no-exceptions")
+    assert failure_of(token_of(failure, 10_000)).time_us == HORIZON_US
 
 
 def wait_inside(lock):

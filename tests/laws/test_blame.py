@@ -4,18 +4,17 @@ import gc
 import inspect
 import re
 import sys
-from functools import partial
 from itertools import product
 from random import Random
 
 import pytest
 import wrong_calls
-from checkouts import COMPARED, SEED, call_in
+from checkouts import SEED, call_in
 from planted import plant
 from sizes import sized
-from wrong_calls import CALLS, VALUES, outcome, outcomes, run_of
+from wrong_calls import CALLS, VALUES, outcome, run_of
 
-from paxos_des import Node, NotSimulatedError, Scenario
+from paxos_des import Node, NotSimulatedError
 
 pytestmark = pytest.mark.interpreter
 OF_PYTHON = re.compile(r"'Unset' object has no attribute|cannot pickle")
@@ -62,26 +61,6 @@ def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch, tmp
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")  # later tests would lack their columns
 
     assert call_in(None, wrong_calls.__file__, "outcomes", cases, cwd=tmp_path) == usual
-
-
-@pytest.mark.unbudgeted("release")
-@pytest.mark.compare
-@pytest.mark.parametrize(
-    ("release", "keys"), [("a1c57829", {"timer_rules": "v1"}), (COMPARED[-1], {})]
-)
-def test_a_wrong_call_is_the_bug_that_a_release_has_saved(release, keys, tmp_path, monkeypatch):
-    monkeypatch.setattr(wrong_calls, "Scenario", partial(Scenario, **keys))
-    calls = [one for one in CALLS if "receive" not in one]  # its started processes could not
-    cases = drawn([*product(calls, VALUES)], 500)
-    released = call_in(release, wrong_calls.__file__, "outcomes", cases, cwd=tmp_path)
-
-    for case, old, new in zip(cases, released, outcomes(cases), strict=True):
-        call, value = case
-        is_new_data = value in ("1j", "np.int64(1)", "np.arange(2)")
-        is_accepted_now = not new["bug"] and (is_new_data or call == "node.send(node.peers, it)")
-        if "InvalidOperation: " in str(old["words"]):  # it named only classes that end in Error
-            old["bug"][0] = "InvalidOperation"
-        assert old["gap"] or old["bug"] == new["bug"] or is_accepted_now, case
 
 
 def functions_of_right_calls():

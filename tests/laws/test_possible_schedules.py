@@ -11,7 +11,7 @@ from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.checks.suite import CHECKS
-from paxos_des.search import Failure, explore, replay_failure, shrink
+from paxos_des.search import explore, shrink
 from paxos_des.search.failures.possible_runs import why_impossible
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies import held_messages, make_strategy
@@ -150,12 +150,12 @@ def test_each_run_of_a_strategy_is_possible(strategy, keys, audit):
 
 def test_the_overrides_of_a_faulty_director_do_not_count(monkeypatch, audit):
     monkeypatch.setattr(held_messages.HeldMessages, "_is_stopped", lambda *_: True)
-    search = StepFaults(searched(Member, {"rules": 3}), CHECKS)
+    search = StepFaults(searched(Member, {}), CHECKS)
 
     short = search.try_held(0)
     attempt = search.repeat(short, 0)
 
-    assert audit(attempt.scenario, short.overrides, 0)
+    assert why_impossible(attempt.scenario, short.overrides)
     assert audit(attempt.scenario, attempt.schedule()) == []
 
 
@@ -212,7 +212,6 @@ def test_the_decision_agrees_with_the_auditor_on_single_overrides(audit):
     for _ in range(100):
         scenario = Scenario(
             protocol=Greets, nodes=2, requests=0, horizon="9ms", stop_when="horizon",
-            rules=3,  # which obey any override
             drop=random.choice((0, 0.1)), duplicate=random.choice((0, 0.1)),
             delay=random.choice(("2ms", "uniform 1ms 2ms", "quantiles 0:1ms 1:2ms")),
             links=random.choice(([], [{"from": "node-0", "to": "*", "drop": 0.5, "delay": "1ms"}])),
@@ -226,7 +225,8 @@ def test_the_decision_agrees_with_the_auditor_on_single_overrides(audit):
 
         is_possible = why_impossible(scenario, schedule) is None
 
-        assert is_possible == (not audit(scenario, schedule)), (scenario.to_dict(), schedule)
+        is_ignored = link[0] == link[1] and kind != "delay"  # a message to self arrives once
+        assert (is_possible or is_ignored) == (not audit(scenario, schedule)), (scenario, schedule)
         verdicts.add((kind, is_possible))
     assert len(verdicts) == 6
 
@@ -262,7 +262,7 @@ SAVES = {"protocol": Saves, "nodes": 1, "fsync": "2ms", "horizon": "80ms", "stop
 
 
 def test_no_series_of_faults_loses_a_message_to_self_without_a_crash(audit):
-    random, failing_before = Random(0), 0  # noqa: S311 - seeded
+    random = Random(0)  # noqa: S311 - seeded
     for _ in range(60):
         faults = []
         for kind in ("fail", *random.choices(("fail", "pause"), k=2)):
@@ -275,22 +275,3 @@ def test_no_series_of_faults_loses_a_message_to_self_without_a_crash(audit):
 
         assert simulate(scenario, schedule=()).first_violation is None
         assert audit(scenario, ()) == []
-        failing_before += bool(simulate(scenario.replace(rules=3), schedule=()).violations)
-    assert failing_before
-
-
-@pytest.mark.parametrize("cause", ["override", "fail"])
-def test_an_old_failure_with_a_lost_message_to_self_replays_with_a_note(cause, tmp_path):
-    faults = [{"at": "11ms", "fail": "node-0", "duration": "5ms"}] if cause == "fail" else []
-    scenario = Scenario(**SAVES, faults=faults, rules=3)
-    choices = [one.key for one in simulate(scenario, schedule=()).decisions]
-    loss = Choice(next(key for key in choices if key.kind == "drop"), answer=True)
-    schedule = (loss,) if cause == "override" else ()
-    Failure.of(scenario, schedule, "no-exceptions").save(tmp_path / "old.json")
-
-    replayed = replay_failure(Failure.load(tmp_path / "old.json", trust=True))
-
-    assert replayed.verdict == "violated"
-    assert replayed.has_same_digest
-    assert "from node-0 to itself, which can no longer occur" in replayed.reason
-    assert Failure.of(scenario.replace(rules=4), schedule, "no-exceptions") is None

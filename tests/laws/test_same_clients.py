@@ -200,22 +200,22 @@ def test_clients_contact_the_same_groups_in_every_style(front, back, asked):
         (Gossips, Serves, [EnvProcess, StartProcess]),
     ],
 )
-def test_a_protocol_that_worked_under_rules_2_keeps_its_run(front, back, styles):
+def test_clients_find_the_front_end_of_two_groups(front, back, styles):
     for style in styles:
         protocol = {"front": node_class(front, style), "back": node_class(back, Run)}
 
-        old, new = (simulate(CALM, protocol=protocol, rules=rules, seed=0) for rules in (2, 3))
+        run = simulate(CALM, protocol=protocol, seed=0)
 
-        assert (new.verdict, new.stats.answered, new.digest) == ("ok", 6, old.digest)
+        assert (run.verdict, run.stats.answered) == ("ok", 6)
 
 
 @pytest.mark.parametrize("style", [EnvProcess, StartProcess])
 def test_clients_leave_the_back_end_of_a_relay_with_run_alone(style):
     protocol = {"front": node_class(WrapsInDict, Run), "back": node_class(RepliesLater, style)}
 
-    old, new = (simulate(CALM, protocol=protocol, rules=rules, seed=0) for rules in (2, 3))
+    run = simulate(CALM, protocol=protocol, seed=0)
 
-    assert (new.verdict, new.stats.answered, new.digest) == ("ok", 6, old.digest)
+    assert (run.verdict, run.stats.answered) == ("ok", 6)
 
 
 @pytest.mark.parametrize("style", STYLES)
@@ -276,7 +276,7 @@ def test_the_advice_about_missing_clients_works(style):
 
 
 @pytest.mark.parametrize("style", STYLES)
-@pytest.mark.parametrize("keys", [{}, {"clients_ask": "node"}, {"rules": 2}])
+@pytest.mark.parametrize("keys", [{}, {"clients_ask": "node"}])
 def test_printed_code_and_commands_give_the_same_workload(style, keys):
     base = OWN.replace(protocol=node_class(Hides, style), **keys)
     for (clients, requests), end in product([(0, 0), (3, 0), (3, 5)], ["horizon", "answered"]):
@@ -292,26 +292,9 @@ def test_printed_code_and_commands_give_the_same_workload(style, keys):
 def test_a_class_with_run_keeps_its_digest_if_the_user_sets_requests(requests):
     protocol = node_class(Hides, Run)
     scenarios = (
-        OWN.replace(protocol=protocol, requests=requests, rules=2),
         OWN.replace(protocol=protocol, requests=requests),
         OWN.replace(protocol=protocol).replace(requests=requests),
         as_scenario("own", protocol=protocol, settings=[f"requests={requests}"]),
     )
 
     assert len({simulate(scenario, seed=0).digest for scenario in scenarios}) == 1
-
-
-def test_rules_2_send_requests_to_every_class_with_run():
-    protocol = {"front": node_class(Ticks, EnvProcess), "back": node_class(Stores, Run)}
-
-    run = simulate(CALM, protocol=protocol, rules=2)
-
-    assert (run.scenario.groups_asked, run.first_violation.exception) == (("back",), "TypeError")
-
-
-def test_rules_2_miss_a_relay_whenever_they_are_set():
-    protocol = {"front": node_class(Wraps, EnvProcess), "back": node_class(Unwraps, EnvProcess)}
-
-    late = OWN.replace(protocol=protocol).replace(rules=2)
-
-    assert (late, late.clients) == (OWN.replace(protocol=protocol, rules=2), 0)

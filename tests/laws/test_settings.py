@@ -35,8 +35,7 @@ AT_ONCE = {
     "batch_size": 2, "batch_wait": "5ms",
     "heartbeat_interval": "2ms", "elections": "highest-ballot", "snapshot_interval": 2,
     "reads": "lease", "default_seed": 1, "reconfiguration_lag": 1,
-    "initial_primaries": "all", "crash_rules": "v1", "mutant_rules": "v1",
-    "recovery_bound": "on",
+    "initial_primaries": "all", "recovery_bound": "on",
 }  # fmt: skip
 """Settings that act in a short run without faults, or need another key."""
 ON_OCCASION = {

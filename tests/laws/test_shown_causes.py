@@ -91,13 +91,15 @@ def test_an_exception_from_a_generator_has_the_line_that_raised_it():
 
 
 def test_a_leak_that_an_earlier_release_saved_with_the_line_of_its_caller_reproduces(monkeypatch):
-    scenario = alone(Starts, body="delegates").replace(rules=3)
+    scenario = alone(Starts, body="delegates")
     with monkeypatch.context() as patch:
         patch.setattr("paxos_des.errors.leaked_stop", lambda _: None)
         failure = Failure.of(scenario, (), "no-exceptions")
         assert failure.violation.line.function == "delegates"
+    document = failure.to_dict()
+    document["scenario"]["rules"] = 3
 
-    replayed = replay_failure(failure)
+    replayed = replay_failure(Failure.from_dict(document, "old.json"))
 
     assert (replayed.verdict, replayed.has_same_digest) == ("violated", True)
 

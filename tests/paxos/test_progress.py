@@ -34,12 +34,8 @@ def test_drawn_clusters_answer_within_their_bound_and_later_without_a_wait(seeds
 
 
 @pytest.mark.parametrize("seed", [488, 491, 674])
-def test_the_old_rules_break_that_law(seed):
-    drawn = draw(seed)
-    old = drawn._replace(scenario=drawn.scenario.replace(progress_rules="v1"))
-
-    assert misses(old, seed)
-    assert misses(drawn, seed) == []
+def test_clusters_that_are_prone_to_stall_keep_that_law(seed):
+    assert misses(draw(seed), seed) == []
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
@@ -60,13 +56,11 @@ def test_the_old_rules_break_that_law(seed):
         ("short-lag", {}, 5_000, 60),
     ],
 )
-def test_requests_are_in_time_that_were_late_by_the_old_rules(name, keys, within_ms, count):
-    def in_time(rules):
-        run = simulate(stall(name, **keys), progress_rules=rules, record="nothing")
-        assert run.verdict != "violated"
-        return sum(latency_us <= within_ms * 1000 for latency_us in run.stats.reply_us)
+def test_requests_are_in_time_in_scenarios_that_invite_a_stall(name, keys, within_ms, count):
+    run = simulate(stall(name, **keys), record="nothing")
 
-    assert in_time("v2") >= count > in_time("v1")
+    assert run.verdict != "violated"
+    assert sum(latency_us <= within_ms * 1000 for latency_us in run.stats.reply_us) >= count
 
 
 def test_a_leader_does_not_redirect_to_a_primary_that_it_no_longer_hears():

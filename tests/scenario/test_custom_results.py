@@ -176,10 +176,10 @@ def test_reports_omit_what_a_run_cannot_tell(shapes, shape, keys, chosen, electi
     ],
 )
 def test_a_fault_on_the_primary_needs_believes(shapes, fault):
-    def run(shape, **keys):
-        return simulate("steady", protocol=shapes[shape], faults=[fault], **SHORT, **keys)
+    def run(shape):
+        return simulate("steady", protocol=shapes[shape], faults=[fault], **SHORT)
 
-    assert (run("starter").verdict, run("silent", rules=3).verdict) == ("ok", "ok")
+    assert run("starter").verdict == "ok"
     assert "believes" in run("silent").reason
 
 

@@ -120,12 +120,9 @@ def workload(scenario):
     return tuple(scenario.to_dict()[key] for key in WORKLOAD)
 
 
-@pytest.mark.parametrize(
-    ("keys", "operations"),
-    [({"rules": 3}, {"put": 2, "get": 2, "cas": 1}), ({"operations": {"get": 1}}, {"get": 1})],
-)
-def test_old_rules_and_the_users_operations_keep_the_workload_in_any_order(keys, operations):
-    for first, second in permutations([{"protocol": GROUPS}, keys]):
+def test_the_users_operations_keep_the_workload_in_any_order():
+    operations = {"get": 1}
+    for first, second in permutations([{"protocol": GROUPS}, {"operations": operations}]):
         scenario = Scenario.named("crashes").replace(**first).replace(**second)
 
         assert workload(scenario) == ("kv", operations, 3)
@@ -145,7 +142,7 @@ def test_a_variant_of_paxos_keeps_the_state_machine_that_it_runs():
         ("wan", {}),
         ("lossy", {"faults": [], "acceptors": 5}),
         ("crashes", {}),
-        ("crashes", {"rules": 3, "operations": "puts", "key_count": 1}),
+        ("crashes", {"operations": "puts", "key_count": 1}),
         ("crashes", {"operations": {"get": 1}, "key_count": 1}),
     ],
 )

@@ -105,12 +105,11 @@ def test_the_refusal_of_unclear_roles_has_options_that_work():
     assert in_process("fuzz", file, "--set=nodes=3", "--seeds=1", "--jobs=1")[0] == 0
 
 
-@pytest.mark.parametrize(("key", "value"), [("nodes", 2), ("rules", 3)])
-def test_a_number_of_nodes_and_old_rules_run_the_class_alone(key, value):
+def test_a_number_of_nodes_runs_the_class_alone():
     file = write("Mine(Leader) helps", imports=write(PAXOS))
-    alone = Scenario(protocol=file, **{key: value})
+    alone = Scenario(protocol=file, nodes=2)
     same = (
-        as_scenario("own", protocol=file, settings=[f"{key}={value}"]),
+        as_scenario("own", protocol=file, settings=["nodes=2"]),
         Scenario.from_dict(alone.to_dict(), where="saved"),
         alone.replace(protocol=alone.protocol),
     )

@@ -527,16 +527,6 @@ def test_a_param_that_no_protocol_declares_is_rejected():
         brief_sweep({"protocol": [Elects, Resends], "params.other": [2]})
 
 
-@pytest.mark.parametrize("other", [Elects, Resends])
-def test_a_comparison_warns_once_of_a_fault_that_finds_no_primary(other):
-    faults = [{"at": "450ms", "fail": "primary"}]
-
-    said = warnings_of(brief_sweep, {"protocol": [other, Leaderless]}, faults=faults, rules=3)
-
-    (line,) = (line for line in said.splitlines() if "believes()" in line)
-    assert ("protocol=Leaderless" in line) == (other is Elects)
-
-
 @pytest.mark.parametrize("failed_at", ["0ms", "100ms"])
 def test_perfect_runs_print_an_interval_if_a_failure_spared_the_primary(failed_at):
     keys = ("failed_nodes=1", f"failed_at={failed_at}", "horizon=400ms")

@@ -9,8 +9,9 @@ from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
+from paxos_des.paxos import PARTS
 from paxos_des.paxos.mutants import MUTANTS
-from paxos_des.sweep.metrics import COLUMNS, PARTS, Meter, Window
+from paxos_des.sweep.metrics import COLUMNS, Meter, Window
 
 EVERY_20_MS = Scenario(
     acceptors=3, leaders=2, heartbeat_interval="100ms", heartbeat_timeout="250ms", clients=4,

@@ -29,7 +29,6 @@ VALUES = {
     "drop": [0, 0.05],
     "clients": [1, 2],
     "requests": [0, 20],
-    "rules": [3, 4],
     "request_timeout": ["30ms", "2s"],
     "heartbeat_timeout": ["300ms", "700ms"],
     "client_routing": ["sticky", "round-robin"],

@@ -80,13 +80,14 @@ def test_changed_code_is_reported(line, tmp_path, monkeypatch):
     assert ("differs" in str(caught[0].message)) == ("send" in line)
 
 
-def test_a_table_without_rules_has_the_old_clients():
-    table = sweep({}, protocol=RAFT, rules=1, **BRIEF)
+def test_a_table_without_rules_is_rerun_under_todays():
+    table = sweep({}, protocol=RAFT, **BRIEF)
+    digest = rerun(table, 0).digest
     origin = provenance_of(table)
     del origin["scenario"]["rules"], origin["made_with"]
     table.attrs[ATTRIBUTE] = json.dumps(origin)
 
-    assert rerun(table, 0).scenario.rules == 1
+    assert rerun(table, 0).digest == digest
 
 
 def test_a_row_is_rejected_unless_its_run_is_known():

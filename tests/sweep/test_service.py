@@ -12,9 +12,10 @@ from sizes import sized
 from experiments.primary_backup import Register
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
+from paxos_des.paxos import PARTS
 from paxos_des.sweep import sweep
 from paxos_des.sweep.bursts import rate_between_bursts
-from paxos_des.sweep.metrics import PARTS, Meter, Window
+from paxos_des.sweep.metrics import Meter, Window
 
 EVERY_100_MS = Scenario.named("steady").replace(
     acceptors=3, delay="1ms", interarrival_min="100ms", interarrival_max="100ms"

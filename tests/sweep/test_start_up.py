@@ -254,9 +254,7 @@ def test_a_row_has_the_verdict_of_its_own_run():
             assert [rerun(its_table, at).verdict for at in table.index] == list(table["verdict"])
 
 
-@pytest.mark.parametrize(
-    "keys", [{"client_routing": "sticky"}, {"early_retries": "on"}, {"rules": 3}], ids=str
-)
+@pytest.mark.parametrize("keys", [{"client_routing": "sticky"}, {"early_retries": "on"}], ids=str)
 def test_early_retries_that_the_user_asks_for_keep_their_runs_and_violations(keys):
     table = sweep({}, protocol=Counter, **BRIEF | {"replications": 1, "seed": SLOW_START}, **keys)
     plain = simulate(
@@ -268,7 +266,7 @@ def test_early_retries_that_the_user_asks_for_keep_their_runs_and_violations(key
 
 
 def test_a_row_that_version_10_measured_without_early_retries_is_rerun_so():
-    table = sweep({}, protocol=Counter, request_timeout="2s", rules=3, **BRIEF)
+    table = sweep({}, protocol=Counter, request_timeout="2s", **BRIEF)
     origin = provenance_of(table)
     del origin["points"][0]["changes"]["request_timeout_max"]
     table = table.drop(columns="found_connections").assign(early_retry_violation="linearizability")

@@ -1,13 +1,10 @@
 """Random numbers of nodes, and operations that a function draws."""
 
-from random import Random
-
 import pytest
 from drawn_values import No, Yes
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError, ScheduleError
-from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import Choice
 
 
@@ -16,24 +13,10 @@ class Drawer(Node):
         self.emit(self.random.random())
 
 
-class NeedsSeedZero(Node):
-    def on_start(self):
-        assert self.random.random() != Random(0).random()  # noqa: S311
-
-
 def test_nodes_and_lives_draw_different_numbers_in_the_default_schedule():
     scenario = Scenario(protocol=Drawer, faults=[{"at": "1s", "crash": "node-0", "duration": "1s"}])
     trace = simulate(scenario, schedule=[]).trace
     assert len({one["what"]["value"] for one in trace if one["event"] == "emit"}) == 4
-
-
-def test_a_failure_that_was_saved_when_all_nodes_drew_the_same_still_replays():
-    scenario = Scenario(protocol=NeedsSeedZero)
-    assert simulate(scenario, schedule=[]).first_violation is None
-    failure = Failure.of(scenario.replace(default_random="same"), (), "no-exceptions")
-    document = failure.to_dict()
-    del document["scenario"]["default_random"], document["scenario"]["rules"]
-    assert Failure.from_dict(document, "file").replay().digest == failure.digest
 
 
 def asking(operations, **keys):

@@ -29,7 +29,6 @@ class P(Node):
         self.learned(0, "same")
 """
 BUG = "{}['term']"
-TIE = "assert not first.processed"
 
 
 @pytest.fixture(autouse=True)
@@ -42,10 +41,10 @@ def write(statement):
     Scenario(protocol="p.py:P")  # naming the file imports it again
 
 
-def saved(statement=BUG, check="no-exceptions", **keys):
+def saved(statement=BUG, check="no-exceptions"):
     """Save a failure, and return the arguments for its file and its token."""
     write(statement)
-    scenario = Scenario(protocol="p.py:P", requests=0, horizon="1s", **keys)
+    scenario = Scenario(protocol="p.py:P", requests=0, horizon="1s")
     failure = Failure.of(scenario, (), check)
     failure.save("failure.json")
     return "failure.json", token_of(failure)
@@ -60,7 +59,6 @@ def replayed(*arguments):
     return code, re.search("result +(.*)", printed)[1]
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("edit", "code", "is_same"),
     [
@@ -70,9 +68,8 @@ def replayed(*arguments):
         ("random.random()", 0, False),
     ],
 )
-@pytest.mark.parametrize("keys", [{}, {"rules": 1}, {"rules": 1, "value_rules": "v1"}])
-def test_a_token_gets_the_result_of_its_file(keys, edit, code, is_same):
-    file, token = saved(**keys)
+def test_a_token_gets_the_result_of_its_file(edit, code, is_same):
+    file, token = saved()
     write(edit)
 
     result = replayed(file)
@@ -108,52 +105,6 @@ def test_a_token_without_its_violation_is_judged_by_its_digest(edit, is_same):
     code, reason = replayed(token)
 
     assert (code, "again" in reason) == (1, is_same)
-
-
-def test_such_a_token_is_unknown_if_only_old_rules_fail_after_an_edit():
-    token = without_violation(saved(rules=1)[1])
-    write(TIE)
-
-    code, reason = replayed(token)
-
-    assert code == 3
-    assert "--set rules=4" in reason
-    assert replayed(token, "--set", "rules=4")[0] == 0
-
-
-def test_a_fix_is_tested_under_todays_rules_unless_others_are_set():
-    file, _ = saved(rules=1)
-
-    write(TIE)
-    assert (replayed(file)[0], replayed(file, "--set", "rules=1")[0]) == (0, 3)
-    write("assert first.processed")
-    assert (replayed(file)[0], replayed(file, "--set", "rules=1")[0]) == (3, 0)
-
-
-@pytest.mark.parametrize(
-    ("statement", "is_old"), [(TIE, True), (BUG, False), ("self.on_message('a', 1)", False)]
-)
-def test_todays_rules_are_advised_only_if_the_schedule_passes_under_them(statement, is_old):
-    code, reason = replayed(saved(statement, rules=1)[0])
-
-    assert (code, "--set rules=4" in reason) == (1, is_old)
-
-
-def test_a_replay_names_an_attribute_that_todays_rules_ignore():
-    entry = "entry = __import__('dataclasses').make_dataclass('Entry', [])()"
-    statement = f"{entry}; entry.term = self.name; self.learned(1, entry)"
-    file, _ = saved(statement, "agreement", rules=1)
-
-    code, printed, _ = in_process("replay", file, "--set", "rules=4")
-
-    assert (code, "differ only in `term`" in printed) == (0, True)
-
-
-def test_a_fix_keeps_an_old_key_that_it_needs():
-    file, _ = saved(timer_rules="v1")
-    write("assert first.processed")
-
-    assert replayed(file)[0] == 0
 
 
 def test_a_limit_from_shrinking_does_not_make_correct_code_look_stuck():
