@@ -83,3 +83,5 @@ class Receive(WaitEvent, _ReceiveArguments):
 
 class Sleep(WaitEvent, _SleepArguments):
     """What a process waits for: see `Node.sleep`."""
+
+    _value = None  # like a timeout, it is triggered from the start

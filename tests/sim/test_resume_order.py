@@ -250,7 +250,20 @@ def test_a_wait_whose_deadline_has_passed_during_the_pause_ends_at_once(holder):
     assert at(seen, 80) == ["end"]
 
 
-def test_a_timeout_for_a_past_deadline_gets_advice():
-    run, _ = run_of(LateTimeout, [pause(40, 80)], (swap(),))
+def test_a_timeout_whose_deadline_has_passed_during_the_pause_ends_at_once():
+    run, seen = run_of(LateTimeout, [pause(40, 80)], (swap(),))
+
+    assert run.first_violation is None
+    assert at(seen, 80).count("end") == 1
+
+
+class Periodic(Holder):
+    def run(self):
+        for tick in range(1, 9):
+            yield self.env.timeout(tick * LEASE / 2 - self.env.now)
+
+
+def test_a_deadline_that_has_passed_when_an_overdue_timer_fires_gets_advice():
+    run, _ = run_of(Periodic, [pause(40, 80)], ())
 
     assert "max(0, …)" in run.first_violation.advice

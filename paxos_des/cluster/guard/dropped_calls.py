@@ -37,6 +37,7 @@ from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.node_env.node_environment import NodeEnvironment
 from paxos_des.support.call_sites import CallSite, SourceFile, Use, source_file
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.nested_calls import call_variable, in_call, is_nested
@@ -53,7 +54,7 @@ _GENERATOR = "`{}` makes a generator that never runs (it needs yield from or sta
 _COROUTINE = "`{}` makes a coroutine that never runs (it needs await or start_process)"
 _WAIT_NAMES = ("sleep", "receive", "timeout")
 _SLEEP, _RECEIVE = Node.sleep.__code__, Node.receive.__code__
-_TIMEOUT = Timeout.__init__.__code__
+_TIMEOUT, _ENV_TIMEOUT = Timeout.__init__.__code__, NodeEnvironment.timeout.__code__
 _RESUMABLE = CO_GENERATOR | CO_COROUTINE
 _BUILT_IN = {*dir(builtins), *dir(deque), *dir(dict), *dir(set)}
 """These may call a function and keep its results, as in `items.extend(map(function, keys))`."""
@@ -263,7 +264,7 @@ def _on_call(code: CodeType, offset: int, callee: object, _: object) -> object:
         _note(sys._getframe(1), _WAIT)
     elif type(callee) is FunctionType:
         called = callee.__code__
-        if called is _SLEEP or called is _RECEIVE:
+        if called is _SLEEP or called is _RECEIVE or called is _ENV_TIMEOUT:
             _note(sys._getframe(1), _WAIT)
         elif called.co_flags & _RESUMABLE and _is_resumable(called):
             _note(sys._getframe(1), _COROUTINE if called.co_flags & CO_COROUTINE else _GENERATOR)
@@ -277,7 +278,7 @@ def _on_profile_event(frame: FrameType, event: str, _: object) -> None:
     if event != "call":
         return
     code = frame.f_code
-    if code is _SLEEP or code is _RECEIVE or code is _TIMEOUT:
+    if code is _SLEEP or code is _RECEIVE or code is _TIMEOUT or code is _ENV_TIMEOUT:
         _note(frame.f_back, _WAIT)
     elif _is_resumable(code) and code.co_code[frame.f_lasti] == opmap["RETURN_GENERATOR"]:
         _note(frame.f_back, _GENERATOR)

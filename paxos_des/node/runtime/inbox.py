@@ -20,6 +20,8 @@ KEPT_MAX = 10_000
 
 Received = tuple[Any, Any]
 """A sender and its message; after a timeout, both are None."""
+Resume = Callable[[Received | Receive], None]
+"""Resumes a process with a message, or has it wait again for a `receive` that is now triggered."""
 _CHECKED_MAX = 8
 """An inbox remembers this many valid arguments of `receive`, so as not to check them again."""
 _REQUEST = Request("", 0, None)
@@ -40,7 +42,7 @@ class Inbox:
         self._node, self._roster = node, roster
         self.run: Any = None  # the generator or coroutine, if the node has `run`
         # The longest wait comes first.
-        self.waiting: dict[Timer | int, tuple[Receive, Callable[[Received], None]]] = {}
+        self.waiting: dict[Timer | int, tuple[Receive, Resume]] = {}
         self._kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
         self._count = 0
         self.checked_types: deque[tuple[type, ...]] = deque(maxlen=_CHECKED_MAX)
@@ -88,9 +90,7 @@ class Inbox:
             Node.reached(self._node, f"full inbox drops {type(message).__name__}")
         return True
 
-    def get(
-        self, wanted: Receive, timer: Timer, resume: Callable[[Received], None]
-    ) -> Received | None:
+    def get(self, wanted: Receive, timer: Timer, resume: Resume) -> Received | None:
         """Take out the oldest message that a process wants. If there is none, let it wait."""
         if wanted.types not in self.checked_types:
             self.note_wanted(wanted)
@@ -142,12 +142,12 @@ class Inbox:
             refuse_argument("run", "a generator or a coroutine", steps)
         self.run = steps
 
-    def resume(self, received: Received | None) -> None:
+    def resume(self, received: Received | Receive | None) -> None:
         """Let `run` go on, until it waits for something that is not there."""
         runtime: Any = self._node.host
         while True:
             try:
-                found = self.run.send(received)
+                found = received if type(received) is Receive else self.run.send(received)
             except StopIteration:
                 return
             if runtime.node_env is not None or type(found) is not Receive:

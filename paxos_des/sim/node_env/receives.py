@@ -16,6 +16,7 @@ from simpy.events import PENDING, Condition, Process, Timeout
 from paxos_des.node import Receive, Sleep
 from paxos_des.node.runtime.inbox import Received, timeout_seconds
 from paxos_des.node.runtime.runtime import Runtime
+from paxos_des.node.runtime.timers import Timer
 
 
 def waiters_of(event: Event) -> list[Callable[..., None]]:
@@ -62,6 +63,18 @@ class Receives:
             seconds = timeout_seconds(receive.timeout, self._runtime.roster)
             expiry = receive.expiry = _Expiry(receive.env, seconds * receive.env.units_per_second)
             expiry.callbacks.append(partial(self._expire, receive))
+
+    def take_over_waiters(self, receive: Receive) -> None:
+        """Adopt the plain processes that wait for a `receive` which the node has triggered itself.
+        Only SimPy can resume them with an arbitrary value or an exception.
+        """
+        waiting = self._runtime.open_inbox().waiting
+        for timer, (wanted, resume) in tuple(waiting.items()):
+            if wanted is receive and type(timer) is Timer:
+                del waiting[timer]
+                self._runtime.cancel_timer(timer)
+                receive.is_reusable = True
+                resume(receive)
 
     def note_yielded(self, event: Event) -> None:
         """Reactivate each `receive` within an event, in case it has lost an earlier race."""
