@@ -89,6 +89,14 @@ class ProgramHooks:
         """Return why the violation of a finished run is no bug, if a repetition shows that."""
         return None
 
+    def shared_packages(self, cluster: Any) -> set[str]:
+        """Return the packages that the nodes of a finished run have used without a copy each."""
+        return set()
+
+    def doubt_about_pass(self, run: Any) -> str | None:
+        """Return which shared packages may have kept a run from failing, and what to do."""
+        return None
+
     def kept_between_runs(self, simulate: Callable[[], Any]) -> str | None:
         """Return which packages may make a run depend on earlier ones, and what to do."""
         return None

@@ -3,6 +3,7 @@
 from collections.abc import Container
 
 from paxos_des.cli.console import print_text
+from paxos_des.support.diagnostic_kinds import KINDS
 from paxos_des.support.diagnostics import StrictResult, current_reporter
 
 
@@ -22,7 +23,13 @@ def strict_key(result: StrictResult) -> dict[str, object]:
 
 
 def print_strict(result: StrictResult) -> None:
-    if result.reasons:
-        option = "--strict" if current_reporter().policy.is_strict else "--error"
+    """Say which warnings have changed the verdict."""
+    reporter = current_reporter()
+    kinds = sorted({one.kind for one in reporter.diagnostics if KINDS[one.kind].level == "unknown"})
+    if kinds and result.verdict == "unknown":
+        waiver = f"If it is a false alarm, pass --ignore {','.join(kinds)}."
+        print_text("", f"A warning makes the verdict unknown. {waiver}")
+    elif result.reasons:
+        option = "--strict" if reporter.policy.is_strict else "--error"
         reasons = "; ".join(result.reasons)
         print_text("", f"With {option}, the verdict is {result.verdict}: {reasons}.")

@@ -216,16 +216,13 @@ TRUST = Option(
     help="Import the protocol that the file names, even if its code is outside your project. "
     "Importing executes that code.",
 )
+IGNORE = Option(
+    ["--ignore"], multiple=True, metavar="KIND", help="Waive a kind of warning, or `all`."
+)
 DIAGNOSTICS = (
-    Option(
-        ["--ignore"], multiple=True, metavar="KIND", help="Silence a kind of warning, or `all`."
-    ),
+    IGNORE,
     Option(["--error"], multiple=True, metavar="KIND", help="Fail on a kind of warning, or `all`."),
-    Option(
-        ["--strict"],
-        is_flag=True,
-        help="Fail on serious warnings, and in `fuzz` on stuck or advisory runs.",
-    ),
+    Option(["--strict"], is_flag=True, help="Also fail on serious advice, such as `never-ran`."),
 )
 PLUGIN = Option(
     ["--plugin", "plugins"],

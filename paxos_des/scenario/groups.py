@@ -28,13 +28,14 @@ def declared_sizes(kind: type) -> list[int]:
 
 
 def usual_counts(kinds: Mapping[str, type]) -> dict[str, int]:
-    """Return, for each group, the declared size that is nearest to the default."""
-    return {
-        group: min(
-            declared_sizes(kind), key=lambda size: abs(size - DEFAULT_NODES), default=DEFAULT_NODES
-        )
-        for group, kind in kinds.items()
-    }
+    """Return, for each group, the first declared size, or else the default."""
+    counts = {}
+    for group, kind in kinds.items():
+        sizes, declared = declared_sizes(kind), getattr(kind, "cluster_sizes", ())
+        if isinstance(declared, tuple | list):
+            sizes.sort(key=declared.index)
+        counts[group] = sizes[0] if sizes else DEFAULT_NODES
+    return counts
 
 
 def searched_counts(kinds: Mapping[str, type]) -> list[dict[str, int]]:
@@ -65,7 +66,7 @@ def fit_groups(
             allowed = f"a number for each of {', '.join(groups)}"
             reject(f"{where}nodes", values["nodes"].to_dict(), allowed)
         inherited = dict(before["nodes"].groups) if before and counts else {}
-        counts = dict.fromkeys(groups, DEFAULT_NODES) | inherited | counts
+        counts = usual_counts(protocol.kinds) | inherited | counts
     values["nodes"] = NodeCounts(tuple((group, counts[group]) for group in groups))
     names = (f"{group}-{index}" for group in groups for index in range(counts[group]))
     if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):

@@ -1,6 +1,6 @@
 """Collects the diagnostics of a sweep's runs, including those of points that it has resumed."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 import pandas as pd
@@ -8,7 +8,7 @@ import pandas as pd
 from paxos_des.cluster.diagnostics import NO_VALUES, after_runs
 from paxos_des.cluster.idle_settings.watch import IdleSettings
 from paxos_des.support.diagnostic_kinds import KINDS, NEARLY_ALL
-from paxos_des.support.diagnostics import Collector, Diagnostic
+from paxos_des.support.diagnostics import Collector, Decision, Diagnostic, decide
 from paxos_des.sweep import cautions
 from paxos_des.sweep.advice import likewise, where
 from paxos_des.sweep.plan import Point
@@ -45,7 +45,9 @@ def diagnostics_of(
             marks[scenario.protocol].update(task.reached)
             yield from task.others
     reached = [(one, marks[one.protocol], names[one.protocol]) for _, one in points]
-    yield from after_runs(idle, _of_runs(points, notes, table), uncalled=uncalled, reached=reached)
+    yield from after_runs(idle, _of_runs(points, notes, table), uncalled=uncalled)
+    for one in after_runs(reached=reached):  # a sweep injects few faults, so this is only advice
+        yield Diagnostic("weak-scope", one.subject, one.text)
     for text in cautions.missed_primaries(points, idle.watches, idle.told):
         yield Diagnostic("idle-setting", "faults", text)
     for subject, texts in (
@@ -55,6 +57,14 @@ def diagnostics_of(
         ("replies", cautions.replies_without_quorum(points, table)),
     ):
         yield from (Diagnostic("biased-measurement", subject, text) for text in texts)
+
+
+def verdict_of(table: pd.DataFrame, diagnostics: Iterable[Diagnostic]) -> Decision:
+    """Return the verdict of a whole sweep. Failed nodes may rightly leave some runs unknown."""
+    found = set(table["verdict"])
+    if "violated" in found:
+        return Decision("violated", None)
+    return decide("ok" if "ok" in found else "unknown", diagnostics)
 
 
 def _of_runs(

@@ -1,11 +1,12 @@
-"""Finds out whether a run has failed only because its nodes share a package that they change.
+"""Finds out if a run has failed or passed only because its nodes share a package that they change.
 
 Most such changes are harmless, as those of a cache. So the run is repeated with a copy of the
 package for each node.
 """
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -13,6 +14,7 @@ from paxos_des.checks.check import Violation
 from paxos_des.checks.suite import Suite
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
+from paxos_des.errors import NotReproducibleError
 from paxos_des.hosting.hosted_state import hosted_state, is_program
 from paxos_des.hosting.isolation.shared_packages import (
     imported_by,
@@ -25,8 +27,8 @@ from paxos_des.support.code_caches import ON_CODE_CHANGE
 from paxos_des.support.text import warn_about_input
 
 _CONFIRMED: WeakKeyDictionary[type, set[tuple[int, tuple[str, ...]]]] = WeakKeyDictionary()
-"""By adapter, the bugs that have stayed violations, each with the hash of its scenario. A search
-meets each many times."""
+"""By adapter, the results that have held despite sharing: a bug, or () for a pass, each with the
+hash of its scenario. A search meets each many times."""
 ON_CODE_CHANGE.append(_CONFIRMED.clear)
 
 
@@ -40,10 +42,8 @@ def gap_of_sharing(
     case = hash(cluster.scenario), bug  # the scenario itself would keep the adapter alive
     if case in (confirmed := _CONFIRMED.setdefault(programs[0], set())):
         return None
-    adapters = {base.__module__ for kind in programs for base in kind.__mro__}
-    shared = _shared_by(cluster)
-    # The adapter would go on with the original, and might miss what it looks for.
-    at_top = with_imports(name for one in adapters for name in imported_by(sys.modules.get(one)))
+    shared = shared_by(cluster)
+    at_top = _imported_at_top(programs)
     changed = set(filter(is_changed, shared))
     wanted = _users_of(changed, shared)
     copied = _users_of(changed - at_top, shared) - at_top
@@ -70,9 +70,32 @@ def gap_of_sharing(
     return None
 
 
+def doubt_about_pass(run: Run) -> str | None:
+    """Name the changed packages of a run that fails with copies of them, or cannot be repeated."""
+    shared = run._shared_packages
+    programs = [*filter(is_program, run.scenario.definition.classes)]
+    case, confirmed = (hash(run.scenario), ()), _CONFIRMED.setdefault(programs[0], set())
+    if case in confirmed:
+        return None
+    changed, at_top = set(filter(is_changed, shared)), _imported_at_top(programs)
+    if copied := _users_of(changed - at_top, shared) - at_top:
+        for violation in _with_copies(partial(run._simulate, "nothing"), copied).violations:
+            return f"{_describe_changes(shared)}; the run then violates {violation.check}"
+    try:
+        if changed:
+            run._repeat("nothing")
+            confirmed.add(case)
+    except NotReproducibleError:
+        return _describe_changes(shared)
+    return None
+
+
 def kept_between_runs(simulate: Callable[[], Run]) -> str | None:
-    """Name the shared packages of a run that nodes have changed."""
-    shared = _shared_by(simulate()._simulate("nothing").cluster)
+    return _describe_changes(simulate()._shared_packages)
+
+
+def _describe_changes(shared: set[str]) -> str | None:
+    """Name the shared packages that nodes have changed."""
     if not (changed := set(filter(is_changed, shared))):
         return None
     wanted = _listed(_users_of(changed, shared))
@@ -83,7 +106,15 @@ def _bug_of(violation: Violation) -> tuple[str, ...]:
     return violation.check, *violation.cause
 
 
-def _shared_by(cluster: Cluster) -> set[str]:
+def _imported_at_top(programs: Iterable[type]) -> set[str]:
+    """Return the packages that cannot be copied: the adapter would go on with the originals."""
+    adapters = {base.__module__ for kind in programs for base in kind.__mro__}
+    return with_imports(name for one in adapters for name in imported_by(sys.modules.get(one)))
+
+
+def shared_by(cluster: Cluster) -> set[str]:
+    if not cluster.protocol.declared.has_programs:
+        return set()
     programs = [*filter(is_program, cluster.scenario.definition.classes)]
     own = {base.__module__.partition(".")[0] for kind in programs for base in kind.__mro__}
     return with_imports(hosted_state(cluster.roster).imported) - own

@@ -27,6 +27,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.partitions import Link
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.validate import links_still_cut
+from paxos_des.sim.fault_kinds import RULES
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.diagnostics import Diagnostic, warn
 
@@ -69,10 +70,18 @@ def _lasting_cuts(scenario: Scenario) -> dict[Fault, set[Link]]:
     return found
 
 
-def warn_of_ignored_faults(scenario: Scenario) -> None:
-    """Name the faults that a user has set, and that the search does not have."""
+def warn_of_ignored_faults(scenario: Scenario, crashes: int) -> None:
+    """Name the faults that a user has set, and that a search with so many crashes does not have."""
     asked, cuts = Asked(scenario), _lasting_cuts(scenario)
-    ignored = [f"the fault ({fault})" for _, fault in asked.items("faults") if fault not in cuts]
+    faults = [fault for _, fault in asked.items("faults") if fault not in cuts]
+    needed = sum(RULES[fault.kind].stops == "down" for fault in faults)
+    if crashes < needed:
+        message = (
+            f"the scenario has {pluralize(needed, 'crash fault')}, but explore has no clock and "
+            f"allows only {crashes}: use --crashes {needed}"
+        )
+        warn(Diagnostic("untested", "crashes", message))
+    ignored = [f"the fault ({fault})" for fault in faults if fault.kind != "crash"]
     keys = ["nemesis", "random_failures", "failure_probability"]
     keys += ["failed_at", "failed_for"] if scenario.may_fail_nodes else []
     ignored += [key for key in keys if key in asked.keys and getattr(scenario, key, True)]
