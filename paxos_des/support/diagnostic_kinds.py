@@ -117,7 +117,7 @@ KINDS: Mapping[str, Kind] = {
         skipped_by={"run": "it has no scope", "fuzz": "it lists these under `not tried`"},
     ),
     "ignored-result": Kind(
-        "A test passes although a check is violated, or reads an incomplete history.",
+        "A test passes although a classic rule is violated, or reads an incomplete history.",
         "Assert on `run.verdict`.",
         skipped_by=dict.fromkeys(("run", "fuzz", "sweep", "explore"), "it applies only to tests"),
     ),
