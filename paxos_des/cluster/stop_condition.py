@@ -8,11 +8,14 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, LearnEvent, NemesisEvent
 from paxos_des.sim.link_words import join_names
+from paxos_des.sim.storage import RESTART_US
 from paxos_des.sim.trace import Trace
 
 
 class StopCondition:
     """Ends a run a grace period after its condition is met, but not before the nemesis is done.
+    If a timed fault has yet to begin or end by then, the run waits for the last one, and then for
+    the condition and the grace period again.
 
     `answered`: every command is answered. `learned`: also, every leader that is up and not failed
     has learned everything. `horizon`: the run does not end early. Without `has_answers`, `learned`
@@ -41,6 +44,7 @@ class StopCondition:
         self._unanswered = scenario.total_requests
         self._awaits_answers = scenario.stop_when != "horizon"
         self._may_end = scenario.nemesis is None
+        self._last_fault_us = _last_fault_us(scenario)
         has_work = self._unanswered or self._settle_us or scenario.nemesis is not None
         self._is_idle = not has_work and bool(scenario.definition.kinds)
         self._lacks: LearningProgress | None = None
@@ -103,6 +107,12 @@ class StopCondition:
         self._env.call_at(self._env.now + self._settle_us, self._end, None)
 
     def _end(self, _: None) -> None:
+        if self._last_fault_us and self._env.now <= self._last_fault_us:
+            self.is_met = self._may_end = False
+            # Ordered like a message, it comes after all faults of that instant.
+            self._env.call_in_order(self._last_fault_us, self._env.next_arrival(), self._open, None)
+            self._last_fault_us = 0
+            return
         self.is_met = self._unanswered <= 0  # a fault may have added a request
         self.is_met &= not self._recovering
         if self.is_met and self.is_decided is not None and not self.is_decided():
@@ -147,3 +157,17 @@ class StopCondition:
         self._unanswered -= 1
         if not self._unanswered:
             self.check()
+
+
+def _last_fault_us(scenario: Scenario) -> int:
+    """Return the last time before the horizon at which a timed fault begins or ends, or else 0."""
+    times_us = [0]
+    if scenario.has_timed_failures and scenario.may_fail_nodes:
+        times_us += scenario.failed_at_us, scenario.failed_until_us or 0
+    for fault in scenario.faults:
+        if fault.trigger is None:
+            loses_data = fault.kind in ("wipe", "power-loss")
+            ends_with_brief_crash = fault.rule.corrupts if fault.duration_us else loses_data
+            length_us = fault.length_us + (RESTART_US if ends_with_brief_crash else 0)
+            times_us += fault.at_us, fault.at_us + length_us
+    return max(time_us for time_us in times_us if time_us < scenario.horizon_us)

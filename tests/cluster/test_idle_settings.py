@@ -189,7 +189,6 @@ KV = {"state_machine": "kv", "operations": {"put": 1, "get": 1}}
         ({"peer_timeout": "1ms"}, KV, KV | {"snapshot_interval": 2}),
         ({"lease_duration": "1s"}, KV, KV | {"reads": "lease"}),
         ({"clocks": [{"node": "*", "offset": "1s"}]}, {}, None),
-        (faults({"pause": "primary", "at": "1s"}), {}, {"stop_when": "horizon", "horizon": "2s"}),
     ],
 )
 def test_a_key_of_paxos_that_gets_a_warning_changes_no_run(key, without, needed):
@@ -258,7 +257,7 @@ IDLE = {"fsync": "1ms", "pump_wait": "1ms"}
 def test_fuzz_and_sweep_warn_once(jobs):
     from paxos_des.sweep import sweep  # noqa: PLC0415 - it is slow to import
 
-    scenario = paxos(**faults({"pause": "primary", "at": "50s"}), pump_wait="1ms")
+    scenario = paxos(**faults({"heal": "leader-0"}), pump_wait="1ms")
     options = {"replications": 2, "jobs": jobs}
 
     assert len(said_by(fuzz, scenario, range(4), jobs=jobs, strategy="random-delays")) == 2

@@ -93,7 +93,7 @@ class StuckRun:
         return f"seed {self.seed} gets stuck, with no progress from {since} to {until}"
 
     def run(self) -> Run:
-        return simulate(self.scenario, seed=self.seed, checks=("liveness",))
+        return simulate(self.scenario, seed=self.seed, schedule=(), checks=("liveness",))
 
     @property
     def command(self) -> str | None:
