@@ -33,14 +33,14 @@ class Picture(str):
         return f'<img alt="Overview of the run" src="data:image/svg+xml;base64,{data}">'
 
 
-def title_of(run: Run) -> str:
+def title_of(run: Run, protocol: str | None = None) -> str:
     seed = "" if run.seed is None else f", seed {run.seed}"
-    protocol = short_name(run.scenario.protocol).rpartition("/")[2]
+    protocol = short_name(protocol or run.scenario.protocol).rpartition("/")[2]
     return f"{run.scenario.name}, protocol {protocol}{seed}"
 
 
 def picture_of(
-    run: Run, overview: Overview | None = None, told: Explanation | None = None
+    run: Run, overview: Overview | None = None, told: Explanation | None = None, title: str = ""
 ) -> Picture:
     """Return the picture as SVG. Pass the overview and the explanation if they are known."""
     violation, steps = run.first_violation, None
@@ -54,10 +54,11 @@ def picture_of(
     if overview is None:
         overview = Overview(run.scenario.node_names, run.trace, run.stats.simulated_us)
     drawing = Drawing(steps.width) if steps else Drawing()
-    drawing.paragraph(title_of(run))
+    drawing.paragraph(title or title_of(run))
     if told is not None:
+        colour = "bad" if violation or overview.unanswered_us else "text"
         for sentence in told.head:
-            drawing.paragraph(sentence, "bad")
+            drawing.paragraph(sentence, colour)
     elif run.gap is not None:
         drawing.paragraph(f"The verdict is unknown: {run.gap}", "bad")
     drawing.y += MARGIN

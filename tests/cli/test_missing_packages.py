@@ -70,7 +70,10 @@ def test_the_command_has_the_version_of_the_trace(command):
     header["made_with"] = {"absent_library": "1.2.3 #ab"}
     Path("run.jsonl").write_text("".join((json.dumps(header), "\n", *events)), encoding="utf-8")
 
-    assert refusal(*command, "run.jsonl", "--trust").endswith(" absent_library==1.2.3\n")
+    code, printed, said = in_process(*command, "run.jsonl", "--trust")
+
+    assert code == (0 if command == ("show",) else 2), "show falls back to the recorded events"
+    assert " absent_library==1.2.3\n" in (said if code else printed)
 
 
 @pytest.mark.parametrize("version", ["1; touch x", "1 --index-url x", "$(x)", "1\n"])

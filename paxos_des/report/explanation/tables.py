@@ -1,25 +1,19 @@
 """What may follow the steps: the votes in a slot, the operations of clients, and threads."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from itertools import dropwhile
 
-from paxos_des.checks.check import Violation
 from paxos_des.names import index_of
-from paxos_des.node.runtime.commands import Slot
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.selection import proves
 from paxos_des.report.story.changes import first_lines
-from paxos_des.report.story.reader import ROUNDS_MAX, Reader
+from paxos_des.report.story.reader import ROUNDS_MAX
 from paxos_des.report.story.slot_values import SlotValues
-from paxos_des.report.story.story import SLOT_CHECKS, Story
-from paxos_des.report.story.vote_reader import VoteReader, violated_slot
-from paxos_des.report.timeline import timeline
-from paxos_des.report.vote_words import report_in
-from paxos_des.report.wording import Entry, Wording
-from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.report.story.story import Story
+from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 
 _LABEL = 11
@@ -64,35 +58,7 @@ def rounds_table(story: Story, values: SlotValues | None = None) -> list[str]:
     if story.slot is None:
         return []
     values = values or story.slot_values()
-    return _table_lines(story.reader, story.slot, story.judged_row, story.evidence, values)
-
-
-def table_of_trace(scenario: Scenario, entries: Iterable[Entry], violation: Violation) -> list[str]:
-    """Return the reported ballots of the violated slot, for a run that cannot be repeated."""
-    if violation.check not in SLOT_CHECKS:
-        return []
-    reports, evidence = [], []
-    for entry in entries:
-        if entry["time_us"] > violation.time_us:
-            break
-        if entry["index"] in violation.evidence:
-            evidence.append(entry)
-        if report_in(entry):
-            reports.append(entry)
-    reader, slot = VoteReader(scenario, reports), violated_slot(evidence)
-    for row, event in enumerate(timeline(reports, Wording())):
-        reader.read(row, event)
-    if slot is None or (violation.check == "agreement" and slot not in reader.slots):
-        return []
-    reader.add_promises(slot, len(reports), violation.evidence)
-    voted = (value for _, _, _, what, value in reader.tables[slot].cells if what == "vote")
-    values = SlotValues(slot, voted, CELL_MAX)
-    return _table_lines(reader, slot, len(reports), violation.evidence, values) + values.legend()
-
-
-def _table_lines(
-    reader: Reader, slot: Slot, last_row: int, evidence: Sequence[int], values: SlotValues
-) -> list[str]:
+    reader, slot, last_row, evidence = story.reader, story.slot, story.judged_row, story.evidence
     table = reader.tables[slot]
     cells = {}
     for row, label, node, what, value in table.cells:

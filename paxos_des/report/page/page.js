@@ -726,6 +726,8 @@ function start(data) {
   };
   // Without a counterexample, the timeline is the best place to start.
   if (!page.runs[0].summary) document.querySelector("main").before(byId("whole"));
+  const hasCode = Object.keys(page.steps.opened).length > 0;
+  byId("sharing").hidden = document.querySelector("#top-of-steps small").hidden = !hasCode;
   byId("whole").ontoggle = () => layOut();
   byId("legend").textContent =
     Object.entries(page.signs).filter(([sign]) => isLetter(sign)).map((one) => one.join(" ")).join(" · ");

@@ -113,9 +113,11 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
     return True
 
 
-def page_of(run: Run, title: str | None = None, command: str = "") -> str:
-    """Return the page of a run as HTML. The run is simulated again."""
-    return _page_and_still(run, title_of(run) if title is None else title, command)[0]
+def page_of(
+    run: Run, title: str | None = None, command: str = "", told: Explanation | None = None
+) -> str:
+    """Return the page of a run as HTML. The run is simulated again, unless `told` has its story."""
+    return _page_and_still(run, title_of(run) if title is None else title, command, told)[0]
 
 
 def _page_and_still(
@@ -137,7 +139,7 @@ def _page_and_still(
         if is_collecting:
             gc.enable()
     encoded = b64encode(compress(data, COMPRESSION, mtime=0)).decode()
-    picture = picture_of(story.run, story.overview, told)
+    picture = picture_of(story.run, story.overview, told, title)
     label = "To replay the run before shrinking" if "--as-found" in command else "To replay it"
     parts = {
         "data": encoded,
@@ -146,7 +148,7 @@ def _page_and_still(
         "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
         "diagnosis": escape(printable(" ".join(told.diagnosis))) if told else "",
         "picture": picture,
-        "foot": escape(printable(told.foot[0])) if told else "",
+        "foot": escape(printable(told.foot[0])) if told and told.foot else "",
     }
     page = (files(__package__) / "page.html").read_text("utf-8")
     page = re.sub(r"\{\{(\w+)\}\}", lambda found: parts[found[1]], page)

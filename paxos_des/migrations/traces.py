@@ -1,8 +1,12 @@
-"""Translates traces of format version 1, line by line. Every event keeps its number."""
+"""Translates traces of format version 1, and compares a run with a trace of any release."""
 
-from collections.abc import Iterator
+import json
+from collections.abc import Container, Iterable, Iterator
+from contextlib import suppress
+from hashlib import sha256
 from pathlib import Path
-from typing import Any
+from string import digits
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -21,8 +25,20 @@ EVENTS = {"adopt": "phase1-complete", "forget": "truncate", "note": "emit"}
 REASONS = {"drop": "loss", "cut": "partition", "miss": "down", "ignore": "stopped"}
 
 
-def translate_trace(header: dict[str, Any], lines: Iterator[bytes], path: Path) -> Iterator[bytes]:
-    """Yield the header and the other lines of a trace in today's form."""
+def in_current_form(lines: Iterator[bytes], path: Path) -> Iterator[bytes]:
+    """Yield the lines of a trace in today's form. Every event keeps its number."""
+    first, header = next(lines, b""), None
+    with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        header = msgspec.json.decode(first)
+    match header:
+        case {"format": "paxos-des-trace", "version": 1, "scenario": {"values": _}}:
+            yield from _translate(dict(header or {}), lines, path)
+        case _:
+            yield first
+            yield from lines
+
+
+def _translate(header: dict[str, Any], lines: Iterator[bytes], path: Path) -> Iterator[bytes]:
     scenario = saved_keys(header["scenario"])
     horizon_us = duration_us(scenario.get("horizon"), f"{path}, line 1, scenario, horizon")
     notify_of_digest(short_path(path))
@@ -73,3 +89,33 @@ def _entry(old: dict[str, Any], sends: dict[int, int]) -> dict[str, Any]:
             if "kinds" in detail:
                 detail["kinds"] = [renames.FAULTS.get(kind, kind) for kind in detail["kinds"]]
     return entry
+
+
+class Summary(NamedTuple):
+    """What tells the traces of different runs apart, whichever release has written them."""
+
+    digest: bytes  # it covers neither the order of keys nor where exceptions were raised
+    calls: list[str]  # of all tracebacks
+
+    def matches(self, saved: "Summary", unchanged: Container[str]) -> bool:
+        """Besides the user's calls, earlier releases saved those in this package and in Python.
+        Line numbers count only in the files that are `unchanged`.
+        """
+
+        def place(call: str) -> str:
+            file, _, rest = call.partition(", line ")
+            return call if file in unchanged else file + rest.lstrip(digits)
+
+        remaining = map(place, saved.calls)
+        return self.digest == saved.digest and all(place(call) in remaining for call in self.calls)
+
+
+def summarize(lines: Iterable[bytes]) -> Summary:
+    digest, calls = sha256(), []
+    for line in lines:
+        entry = json.loads(line.decode(errors="replace"))
+        if entry["event"] == "error":
+            calls += entry.pop("traceback", ())
+            del entry["handler"]
+        digest.update(json.dumps(entry, sort_keys=True).encode())
+    return Summary(digest.digest(), calls)
