@@ -13,6 +13,7 @@ from typing import Any, NoReturn
 import msgspec
 
 from paxos_des.checks.histories.edn import SPACE, EdnMap, parse_edn
+from paxos_des.checks.histories.log_stamps import Stamp, find_stamp
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.support.files import without_repeated_keys
 from paxos_des.support.text import TOO_DEEP, numbered_lines
@@ -181,16 +182,42 @@ _LOGGED = re.compile(r"(?<!\S)(\S++)\s++:(invoke|ok|fail|info)\s++(:?[^\s,]++)\s
 _BEGINS_EVENT = re.compile(r"(?:^|jepsen\.(?:util|print)\b[ :-]*+)\s*+\d++\s*+:[a-z]")
 _AFTER_VALUE = re.compile(r'\s*$| *\t|\s+[:\[{(";]| {2}')
 _END_OF_RUN = re.compile(r"jepsen\.core\W+(Run complete|Analyzing)")
+_STAMP_ADVICE = "write all timestamps like 2024-01-31T10:00:00.000Z, or remove them"
+
+
+class _LogClock:
+    """Reads the times of a log's events, and refuses those that cannot be sorted."""
+
+    def __init__(self) -> None:
+        self._previous: Stamp | None = None
+        self._latest: dict[str, Stamp] = {}  # by client
+
+    def read(self, prefix: str, client: str, line: int) -> float | None:
+        try:
+            stamp = find_stamp(prefix)
+        except ValueError:
+            refuse_line(line, "a valid date and time", prefix.strip())
+        if stamp is None:
+            return None
+        if self._previous is not None and not stamp.is_comparable(self._previous):
+            expected = f"a timestamp that is comparable with {self._previous.text[:60]!r}"
+            refuse_line(line, f"{expected} ({_STAMP_ADVICE})", stamp.text)
+        # A client logs its own events in order, so its clock has jumped.
+        if stamp.time < (latest := self._latest.get(client, stamp)).time:
+            expected = f"no time before {latest.text[:60]!r} for process {client[:60]}"
+            refuse_line(line, f"{expected} ({_STAMP_ADVICE})", stamp.text)
+        self._previous = self._latest[client] = stamp
+        return stamp.time
 
 
 def _of_log(text: str) -> list[HistoryEvent]:
     """Return the events among the lines of a log, or of `history.txt`."""
     events: list[HistoryEvent] = []
-    has_ended = False
+    has_ended, clock = False, _LogClock()
     for line, content in numbered_lines(_COLOUR.sub("", text)):
         if has_ended and "jepsen." not in content:
             continue  # the analysis repeats operations
-        event = _of_line(content, line)
+        event = _of_line(content, line, clock)
         if event is None:
             has_ended = has_ended or bool(events and _END_OF_RUN.search(content))
         elif has_ended:
@@ -203,7 +230,7 @@ def _of_log(text: str) -> list[HistoryEvent]:
     return events
 
 
-def _of_line(content: str, line: int) -> HistoryEvent | None:
+def _of_line(content: str, line: int, clock: _LogClock) -> HistoryEvent | None:
     found = _LOGGED.search(content)
     is_in_map = found and (found[1].endswith(":type") or "{:" in content[: found.end(1)])
     if found is None or is_in_map or not (found[1].isdecimal() or found[3].startswith(":")):
@@ -223,4 +250,5 @@ def _of_line(content: str, line: int) -> HistoryEvent | None:
             refuse_line(line, f"a value in EDN: {error}", rest)
         if not _AFTER_VALUE.match(rest, end):
             refuse_line(line, "one value, with strings in quotes", rest)
-    return HistoryEvent(line, client, kind, function, value)
+    time = clock.read(content[: found.start()], client, line)
+    return HistoryEvent(line, client, kind, function, value, time=time)
