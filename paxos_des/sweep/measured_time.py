@@ -117,7 +117,7 @@ def measured_in_summary(table: "pd.DataFrame") -> str:
 def _time_in_words(table: "pd.DataFrame") -> str:
     columns, origin = ["measured_from_us", "measured_until_us"], provenance_of(table)
     if not is_measured(table, *columns) or (times := table[columns].dropna()).empty:
-        return f"from {origin['warm_up']} on" if "warm_up" in origin else ""  # an older table
+        return f"from {origin['warm_up']} on" if "warm_up" in origin else ""
     starts, ends = (times[one] for one in columns)
     if len(set(starts)) == 1 and len(set(ends)) > 1:
         return f"from {_times(starts)} on; the end depends on the run, and is {_times(ends)}"

@@ -16,7 +16,7 @@ from paxos_des.errors import (
     short_repr,
 )
 from paxos_des.scenario import parse
-from paxos_des.sweep.plan import NEWEST, RESERVED, Cell
+from paxos_des.sweep.plan import RESERVED, Cell
 from paxos_des.sweep.sweep_hooks import Row
 
 OwnMetrics = Mapping[str, Callable[[Run], float | None]]
@@ -26,7 +26,7 @@ def check_metrics(metrics: OwnMetrics, varied: Collection[str]) -> None:
     """Reject what is no function, and a name that another column has."""
     if not isinstance(metrics, Mapping):
         parse.reject("metrics", metrics, "a dict of functions by column name")
-    taken = {"", *RESERVED}.difference(NEWEST).union(varied)
+    taken = {"", *RESERVED, *varied, "throughput", "client_wait_us", "utilisation"}
     for name, function in metrics.items():
         if not isinstance(name, str) or name in taken:
             parse.reject("metrics", name, "a name that no other column has")

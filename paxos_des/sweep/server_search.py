@@ -46,8 +46,6 @@ from paxos_des.sweep.quorum_time import QuorumTime
 from paxos_des.sweep.service import RequestId, Window, is_read, request_id
 
 FOUND_CONNECTIONS = "found_connections"
-EARLY_RETRY_VIOLATION = "early_retry_violation"
-"""Only tables of version 10 have values in this column."""
 ROUND_MIN_US, ROUND_MAX_US = 20_000, 100_000
 ROUND_GROWTH = 0.15
 """Within those limits, a round lasts this share of the time so far: a dead cluster is cheap."""
@@ -107,8 +105,6 @@ def scenario_of_row(scenario: Scenario, row: Mapping[Any, Any]) -> Scenario:
     """Return the scenario that a row was measured with, given its point's scenario."""
     if isinstance(cell := row.get(FOUND_CONNECTIONS), str):
         return _changed(scenario, connections=json.loads(cell))
-    if isinstance(row.get(EARLY_RETRY_VIOLATION), str):
-        return with_fixed_timeout(scenario)
     return scenario
 
 

@@ -3,8 +3,8 @@
 from typing import get_args
 
 from paxos_des import Scenario
+from paxos_des.migrations.tables import may_stop_clients
 from paxos_des.scenario.nemesis_config import ListedKind
-from paxos_des.sweep.provenance import may_stop_clients
 
 
 def stops_clients(**nemesis):
