@@ -20,6 +20,7 @@ from paxos_des.search.failures.fresh_process import FreshProcess
 from paxos_des.search.fixes import deadlocks, verdict
 from paxos_des.search.fuzzing import worker
 from paxos_des.support import time_limit
+from paxos_des.support.diagnostics import NO_POLICY, SESSION_POLICIES, Policy
 from paxos_des.testing import needed_overrides, strategies, work_budget
 from paxos_des.testing.profiles import PROFILES
 
@@ -42,6 +43,9 @@ HOUR_S = 3_600
 similar_runs.SEARCH_S = deadlocks.SEARCH_S = worker.SHRINK_S = HOUR_S
 strategies.SHRINK_SECONDS = needed_overrides.SECONDS_MAX = work_budget.TOTAL_S = HOUR_S
 time_limit._CLOSING_S = HOUR_S  # for the report, after `--max-seconds`
+
+# Most protocols here test the simulator, and have nothing to learn. See `nothing_waived`.
+SESSION_POLICIES[0] = Policy.of(["nothing-learned"], (), strict=False)
 
 multiprocessing.set_start_method(os.environ.get("START_METHOD"), force=True)
 if "forkserver" in multiprocessing.get_all_start_methods():  # saves each worker a second
@@ -85,6 +89,14 @@ def pytest_pycollect_makeitem():
             if number:
                 item.add_marker("later_case")
     return items
+
+
+@pytest.fixture
+def nothing_waived():
+    """For tests of what happens to a protocol that never calls `learned`."""
+    SESSION_POLICIES.append(NO_POLICY)
+    yield
+    SESSION_POLICIES.pop()
 
 
 @pytest.fixture

@@ -33,7 +33,8 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     """Import the plugins and a command, and call it; with a name, for this scenario or file."""
     began_s = time.monotonic()
     ignore, error, strict = (params.pop(key, ()) for key in ("ignore", "error", "strict"))
-    current_reporter().policy = Policy.of(ignore, error, strict=bool(strict))
+    reporter = current_reporter()
+    reporter.policy = Policy.of(ignore, error, strict=bool(strict)).over(reporter.policy)
     _import_plugins(params.pop("plugins", ()))
     if name is not None:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}

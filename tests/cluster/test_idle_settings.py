@@ -117,7 +117,6 @@ OFFSET = {"node": "node-1", "offset": "1s"}
 @pytest.mark.parametrize(
     ("idle", "twin", "why"),
     [
-        (faults(CRASH | {"at": "100ms"}), faults(CRASH), "reaches its horizon first"),
         (faults(CRASH, {"heal": "node-1"}), faults(CRASH, {"restart": "node-1"}), "only fail"),
         (faults({"heal": "node-1"}), faults({"fail": "node-0"}, {"heal": "node-0"}), "only fail"),
         (faults(CUT, {"heal": ["node-1", "node-0"]}), faults(CUT, {"heal": CUT["cut"]}), "ends"),

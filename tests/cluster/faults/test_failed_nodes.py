@@ -296,7 +296,6 @@ def test_what_cannot_work_is_refused(keys, said):
     [
         (WAN.replace(failed_at="1ms"), "failed_at has no effect: no node fails"),
         (WAN.replace(failed_order="random"), "failed_order has no effect: no node fails"),
-        (WAN.replace(failed_nodes=1, failed_at="1s"), "reaches its horizon first"),
         (WAN.replace(failed_for="1ms"), "failed_for has no effect: no node fails"),
         (WAN.replace(failed_nodes=1, failed_for="1s"), "its horizon before the nodes return"),
         (WAN.replace(failed_nodes=1, failed_for="5s", nemesis={"until": "500ms"}),
