@@ -82,6 +82,10 @@ MISTAKES = {
     "stale-code": Mistake(top="import helper"),
     "never-ran": Mistake("def on_heartbeat(self, sender):\n    pass"),
     "unused-member": Mistake("invariant = (bool,)"),
+    "untested": Mistake(
+        "model = staticmethod(lambda state, operation: (state, None))", keys={"requests": 0}
+    ),
+    "no-response": Mistake("def reply(self, request, result):\n    pass"),
     "unreached-mark": Mistake("must_reach = ['failover']"),
     "dropped-call": Mistake(on_start("self.sleep(1)")),
     "unrun-environment": Mistake(top="env = simpy.Environment(); env.timeout(0)"),

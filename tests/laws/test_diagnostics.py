@@ -23,7 +23,10 @@ from paxos_des.sweep import load_table, sweep
 from paxos_des.testing import UntestedWarning, assert_safe, runs
 
 pytest_plugins = ["pytester"]
-pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::UserWarning"),
+    pytest.mark.usefixtures("nothing_waived"),
+]
 FEW = settings(max_examples=2, derandomize=True, database=None, phases=[Phase.generate])
 
 
