@@ -162,7 +162,7 @@ def test_explore_needs_as_many_crashes_as_the_scenario_has():
     keys = Mistake(keys={"faults": [crash], "disks": "on"}).write()
 
     assert "--crashes 1" in explore("own", **keys).reason
-    assert explore("own", crashes=1, **keys).verdict == "ok"
+    assert explore("own", crashes=1, crashing="node-1", **keys).verdict == "ok"
 
 
 @pytest.mark.parametrize(("sizes", "expected"), [((5,), 5), ((4, 3), 4), ({7, 5}, 5)])
