@@ -50,5 +50,7 @@ def _similar(run: Run) -> Iterator[tuple[str, Run]]:
     for number, story in without_each_override(run, from_us=_NO_STATES):
         yield f'Without "{run.words.overrides[number]}"', story.run
     for seed in () if run.overrides else range(SEEDS):
-        other = simulate(run.scenario, seed=seed, checks=run.checks, extend=limit_trace)
+        other = simulate(
+            run.scenario, seed=seed, schedule=(), checks=run.checks, extend=limit_trace
+        )
         yield f"With random choices (seed {seed})", tell(other, from_us=_NO_STATES).run
