@@ -32,6 +32,7 @@ from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.situations import Situations
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
+from paxos_des.node.values.encoding import message_identity
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.rules import OperationMix
 from paxos_des.scenario.scenario import Scenario
@@ -46,7 +47,6 @@ from paxos_des.sim.choices import (
 from paxos_des.sim.delays import median_us
 from paxos_des.sim.disk import batch_name
 from paxos_des.sim.event_kinds import EventKind
-from paxos_des.sim.network import message_identity
 from paxos_des.sim.scheduler import Action, Allowed, ScheduledEnvironment, Scheduler
 from paxos_des.sim.trace import Trace
 

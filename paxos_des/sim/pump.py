@@ -2,9 +2,9 @@
 
 from typing import TYPE_CHECKING, Any
 
+from paxos_des.node.values.encoding import message_identity
 from paxos_des.sim.choices import canonical_json, probability_threshold, stream_id
 from paxos_des.sim.events import SendEvent
-from paxos_des.sim.network import message_identity
 
 if TYPE_CHECKING:
     from paxos_des.sim.machine import Machine

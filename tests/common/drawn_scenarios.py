@@ -6,7 +6,8 @@ from typing import Any, NamedTuple, get_args
 from hypothesis import strategies as st
 
 from paxos_des import Scenario
-from paxos_des.cluster.faults.nemesis import PERMANENT, random_fault
+from paxos_des.cluster.faults.fault_budget import PERMANENT
+from paxos_des.cluster.faults.nemesis import random_fault
 from paxos_des.names import acceptor_name, leader_name
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.settings import Change

@@ -30,7 +30,6 @@ from typing import Any
 from msgspec.structs import replace
 
 from paxos_des.cluster.faults.fault_budget import EVERYONE, OF_VOTERS, FaultBudget, FaultTolerance
-from paxos_des.cluster.faults.fault_budget import PERMANENT as PERMANENT  # noqa: PLC0414
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, FaultInjector
 from paxos_des.cluster.faults.lasting_faults import draw_lasting_faults
 from paxos_des.names import NodeId, group_of

@@ -147,7 +147,7 @@ class Inbox:
         runtime: Any = self._node.host
         while True:
             try:
-                found = received if type(received) is Receive else self.run.send(received)
+                found: Any = received if type(received) is Receive else self.run.send(received)
             except StopIteration:
                 return
             if runtime.node_env is not None or type(found) is not Receive:

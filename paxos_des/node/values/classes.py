@@ -12,8 +12,6 @@ from uuid import UUID
 
 import msgspec
 
-from paxos_des.names import is_of_package as is_of_package  # noqa: PLC0414 - it was released here
-
 Fact = TypeVar("Fact")
 
 SIMPLE = frozenset((type(None), bool, int, float, str, bytes))

@@ -48,13 +48,13 @@ _TEXTS = SIMPLE - {int}
 
 
 class JsonEncoder:
-    """Converts data for a trace. `attributes` returns the undeclared attributes to include. A value
-    that is nested more deeply than `depth_max` may get the form of `shared_parts`.
+    """Converts data for a trace. A value that is nested more deeply than `depth_max` may get the
+    form of `shared_parts`.
     """
 
-    def __init__(self, attributes: Callable[[Any], dict[str, Any]], depth_max: float) -> None:
-        self._attributes, self._depth_max = attributes, depth_max
-        self._unlimited = self if depth_max == inf else JsonEncoder(attributes, inf)
+    def __init__(self, depth_max: float) -> None:
+        self._depth_max = depth_max
+        self._unlimited = self if depth_max == inf else JsonEncoder(inf)
         self._tables = FunctionsByClass(
             _write_table,
             texts=_TEXTS,
@@ -117,10 +117,10 @@ class JsonEncoder:
             return self._convert_items(value, outer)
         elif not is_plain_class(kind):
             table[CONTENT] = self._convert_content(value, outer)
-            if not self._attributes(value):
+            if not traced_attributes(value):
                 return table[CONTENT]
         if LAYOUTS[kind].is_open:
-            for name, part in self._attributes(value).items():
+            for name, part in traced_attributes(value).items():
                 table[name] = self._convert(part, outer)
         return table
 
@@ -165,7 +165,7 @@ class JsonEncoder:
             parts = value
         elif isinstance(value, Enum):
             parts = (value.value,)
-        elif LAYOUTS[kind].is_open and self._attributes(value):
+        elif LAYOUTS[kind].is_open and traced_attributes(value):
             return False
         elif isinstance(value, (list, tuple)):
             parts = value
@@ -182,19 +182,17 @@ class JsonEncoder:
 
     def _table_of_object(self, value: object) -> dict[str, Any]:
         table, outer = {"type": type(value).__name__}, (id(value),)
-        for name, part in message_fields(value, self._attributes).items():
+        for name, part in message_fields(value).items():
             table[name] = self.to_json(part, outer)
         return table
 
 
-def message_fields(
-    message: object, attributes: Callable[[Any], dict[str, Any]] = traced_attributes
-) -> dict[str, Any]:
+def message_fields(message: object) -> dict[str, Any]:
     """Return the parts of a message, under the names that they have in a trace."""
     if isinstance(message, Parcel):
         fields = message.fields()
     else:
-        fields = declared_fields(message) | attributes(message)
+        fields = declared_fields(message) | traced_attributes(message)
     if "type" not in fields:
         return fields
     free_name = _free_name("type")
@@ -303,7 +301,7 @@ def _free_name(field: str) -> str:
     return "type_" if field == "type" else field
 
 
-ENCODER = JsonEncoder(traced_attributes, SHALLOW)
+ENCODER = JsonEncoder(SHALLOW)
 to_json, to_table, encodable = ENCODER.to_json, ENCODER.to_table, ENCODER.encodable
 _IDENTITIES = FunctionsByClass(
     _write_identity,

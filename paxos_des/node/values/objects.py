@@ -176,16 +176,13 @@ def compared_attributes(value: object) -> dict[str, Any]:
 
 
 def traced_attributes(value: object) -> dict[str, Any]:
-    """Return the undeclared attributes that count in a message or a stored value."""
-    attributes = compared_attributes(value)
-    return attributes and without_caches(value, attributes)
+    """Return the undeclared attributes that count in a message or a stored value.
 
-
-def without_caches(value: object, attributes: dict[str, Any]) -> dict[str, Any]:
-    """Omit the private attributes of a value that has declared fields or built-in content. They are
+    Omit the private attributes of a value that has declared fields or built-in content. They are
     usually caches, which change on reading or differ between processes.
     """
-    if LAYOUTS[type(value)].has_content:
+    attributes = compared_attributes(value)
+    if attributes and LAYOUTS[type(value)].has_content:
         return {name: part for name, part in attributes.items() if not name.startswith("_")}
     return attributes
 
