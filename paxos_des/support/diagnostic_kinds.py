@@ -69,10 +69,12 @@ KINDS: Mapping[str, Kind] = {
     "untested": Kind(
         "A declared check is never evaluated, or has no chance to fail.",
         "Widen the search as suggested, or select other checks.", level="unknown",
+        skipped_by=dict.fromkeys(("run", "sweep"), "they say `not checked`"),
     ),
     "unreached-mark": Kind(
         "No run reaches a mark in `must_reach`.",
-        "Try more seeds or other faults.", ALL, "unknown", skipped_by=_NO_COVERAGE,
+        "Try more seeds or other faults.", ALL, "unknown",
+        _NO_COVERAGE | {"sweep": "it injects few faults, so it reports `weak-scope`"},
     ),
     "dropped-call": Kind(
         "`self.sleep(5)` lacks `yield`, or a generator is never started.",
@@ -122,8 +124,13 @@ KINDS: Mapping[str, Kind] = {
         skipped_by=dict.fromkeys(("run", "fuzz", "sweep", "explore"), "it applies only to tests"),
     ),
     "hidden-state": Kind(
-        "A module-level counter makes a sweep's runs irreproducible, or hosted nodes share state.",
+        "A module-level counter makes runs irreproducible, or hosted nodes change a package.",
         "Keep state in the node.", level="unknown",
+        skipped_by={
+            "run": "it looks only at hosted packages, unless you pass `--twice`",
+            "fuzz": "its verdict is `unknown` without a warning",
+            "explore": "it rejects shared state",
+        },
     ),
     "biased-measurement": Kind(
         "A sweep's throughput includes the start-up.", "Set the suggested key.",
