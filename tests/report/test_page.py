@@ -121,16 +121,17 @@ def test_a_title_cannot_break_the_page() -> None:
     assert data_of(page)["title"] == title
 
 
-def test_a_trace_of_other_code_has_no_page(tmp_path: Path) -> None:
+def test_a_trace_of_other_code_has_a_page_of_its_own_events(tmp_path: Path) -> None:
     path, page = tmp_path / "duel.jsonl", tmp_path / "duel.html"
     simulate(Scenario.named("duel"), seed=0, record="trace").trace.save(path)
     assert in_process("show", str(path), "--html", str(page))[0] == 0
     assert page.is_file()
 
     path.write_text(path.read_text().replace('"put","x",1', '"put","x",2'))
-    code, _, error = in_process("show", str(path), "--html", str(page))
-    assert code == 2
-    assert "the code has changed" in error
+    code, printed, _ = in_process("show", str(path), "--html", str(page))
+    values = " ".join(data_of(page.read_text("utf-8"))["values"])
+    assert (code, "the code has changed" in printed) == (0, True)
+    assert ("put x 2" in values, "put x 1" in values) == (True, False)
 
 
 def test_a_notebook_shows_a_short_run_in_a_frame_and_describes_a_long_one() -> None:

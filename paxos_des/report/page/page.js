@@ -726,7 +726,7 @@ function start(data) {
   };
   // Without a counterexample, the timeline is the best place to start.
   if (!page.runs[0].summary) document.querySelector("main").before(byId("whole"));
-  const hasCode = Object.keys(page.steps.opened).length > 0;
+  const hasCode = page.steps.ofRow.some(Boolean); // a recorded run has no steps
   byId("sharing").hidden = document.querySelector("#top-of-steps small").hidden = !hasCode;
   byId("whole").ontoggle = () => layOut();
   byId("legend").textContent =
