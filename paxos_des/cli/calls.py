@@ -32,6 +32,8 @@ def takes_scenario(command: str, params: dict[str, Any]) -> bool:
 def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     """Import the plugins and a command, and call it; with a name, for this scenario or file."""
     began_s = time.monotonic()
+    from paxos_des.cli.outputs import checked_files  # noqa: PLC0415 - `--help` does without
+
     ignore, error, strict = (params.pop(key, ()) for key in ("ignore", "error", "strict"))
     reporter = current_reporter()
     reporter.policy = Policy.of(ignore, error, strict=bool(strict)).over(reporter.policy)
@@ -44,7 +46,8 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
         if command in _IN_REAL_TIME and params["max_seconds"] is not None:
             left_s = params["max_seconds"] - (time.monotonic() - began_s)
             params["max_seconds"] = max(left_s, sys.float_info.min)
-        code: int = function(**params)
+        with checked_files(command, params):
+            code: int = function(**params)
     return code
 
 

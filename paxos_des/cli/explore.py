@@ -54,12 +54,11 @@ def explore(
 ) -> int:
     wanted = scenario_of(scenario, settings, protocol)
     is_set = any(one.partition("=")[0].strip() == "requests" for one in settings)
-    if out is not None:
-        out.mkdir(parents=True, exist_ok=True)  # refused before the search, not after it
     requests = wanted.requests if is_set else None
     found = search(wanted, requests=requests, on_progress=_StateCount().show, **limits)
     file = None
     if out is not None and found.failure is not None:
+        out.mkdir(parents=True, exist_ok=True)
         failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
         file = save_in_free_file(failure, out / f"{signature(failure)}.json", save_with_test)
     judged = current_reporter().judge(found.verdict)

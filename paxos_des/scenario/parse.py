@@ -24,6 +24,7 @@ from paxos_des.errors import FailureError, ScenarioError, describe_input, mismat
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.key_hints import hint_in_table
 from paxos_des.support.files import read_bytes, short_path
+from paxos_des.support.outputs import require_not_output
 from paxos_des.support.text import NESTING_MAX, TOO_DEEP, decode_text
 from paxos_des.support.time_units import UNITS_US, read_time_us
 
@@ -305,6 +306,7 @@ def _is_shallow(found: object, levels: int = NESTING_MAX) -> bool:
 def read_text(
     path: Path, where: str, bytes_max: int = BYTES_MAX, *, any_code_page: bool = False
 ) -> str:
+    require_not_output(path)
     try:
         content = read_bytes(path, where, bytes_max)
     except FailureError as error:

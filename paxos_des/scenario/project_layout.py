@@ -36,6 +36,11 @@ def project_root(folder: Path) -> Path | None:
     return None
 
 
+def current_project() -> Path:
+    """Return the project that contains the current directory, or else that directory."""
+    return project_root(Path.cwd()) or Path.cwd()
+
+
 def project_folders(folder: Path) -> list[Path]:
     """Return where a test runner or an editable install would find imports from this directory."""
     roots = dict.fromkeys(filter(None, (project_root(folder), Path.cwd())))
@@ -56,7 +61,7 @@ def import_root(file: Path) -> Path:
     """Like `package_root`, but ignore a package that reaches beyond the current project, unless the
     file imports from that package.
     """
-    root, project = package_root(file), project_root(Path.cwd()) or Path.cwd()
+    root, project = package_root(file), current_project()
     if not file.is_relative_to(project) or root not in project.parents[1:]:
         return root
     is_needed = any(own and start in (None, root) for _, own, start in all_imports(file))

@@ -14,7 +14,9 @@ from types import ModuleType
 
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.names import is_of_package
+from paxos_des.scenario.project_layout import current_project
 from paxos_des.scenario.protocols import defining_module, protocol_named
+from paxos_des.support.file_kinds import kind_of_file
 from paxos_des.support.source_finder import is_installed
 
 _PACKAGE = Path(__file__).parents[1]
@@ -66,8 +68,47 @@ def hashes_of(protocol: str) -> Hashes:
     """Return the hashes of a user's modules, and of data files beside them."""
     files = {Path(file) for file in user_modules(protocol)}
     for folder in {file.parent for file in files if file.name}:
-        files.update(file for file in folder.glob("*") if file.suffix in _DATA)
+        files.update(_data_files(folder))
     return {str(file): hash_of(file) for file in sorted(files)}
+
+
+def portable_hashes(hashes: Hashes) -> Hashes:
+    """Return some `hashes_of` in a form that can be shared: paths are relative to the project, and
+    each folder's data files have one hash, without their names.
+    """
+    found: Hashes = {}
+    for name, known in hashes.items():
+        file = Path(name)
+        if file.suffix in _DATA:
+            continue
+        found[_from_project(file)] = known
+        if file.name:  # else the code has no file
+            found[_from_project(file.parent)] = _hash_of_data(file.parent)
+    return found
+
+
+def are_current(portable: Hashes) -> bool:
+    """Return whether the files behind some `portable_hashes` are unchanged."""
+    for name, known in portable.items():
+        path = current_project() / name
+        if known is None or known != (_hash_of_data(path) if path.is_dir() else hash_of(path)):
+            return False
+    return True
+
+
+def _from_project(path: Path) -> str:
+    with suppress(ValueError):  # on Windows, another drive has no relative path
+        path = Path(os.path.relpath(path, current_project()))
+    return path.as_posix()
+
+
+def _data_files(folder: Path) -> list[Path]:
+    return sorted(file for file in folder.glob("*") if file.suffix in _DATA and file.is_file())
+
+
+def _hash_of_data(folder: Path) -> str | None:
+    """Leave out failure files, because a search may save them beside the code."""
+    return hash_of_files(file for file in _data_files(folder) if kind_of_file(file) != "failure")
 
 
 def hashes_of_classes(protocol: str) -> Hashes:

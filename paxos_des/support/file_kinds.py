@@ -2,19 +2,17 @@
 
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
-import msgspec
-
 from paxos_des.errors import InputError, mismatch, raise_if_from_outside
-from paxos_des.support.files import BYTES_MAX, read_bytes, reject_file, short_path
-from paxos_des.support.text import decode_text, stream_lines
+from paxos_des.support.file_formats import format_of
+from paxos_des.support.files import reject_file, short_path
 
 NOT_SHRUNK = "not-shrunk"
 """The folder in which `fuzz` keeps a copy of each failure as it was found."""
 JUDGED = "trace or history"
-_FORMATS = {"paxos-des-failure": "failure", "paxos-des-trace": JUDGED, "paxos-des-fuzz": "journal"}
+_KINDS = {"failure": "failure", "trace": JUDGED, "journal": "journal", "JSON": "JSON"}
 _SUFFIXES = {
     "scenario": (".toml",),
     "failure": (".json",),
@@ -35,17 +33,11 @@ def kind_of_file(path: Path) -> str | None:
     try:
         if not path.is_file():
             return None
-        document = _first_document(path)
-    except (OSError, ValueError, RecursionError) as error:
+        form = format_of(path)
+    except (OSError, ValueError) as error:
         raise_if_from_outside(error)
-        return "scenario" if path.suffix == ".toml" else None
-    return _FORMATS.get(str(isinstance(document, dict) and document.get("format")), "JSON")
-
-
-def _first_document(path: Path) -> object:
-    with suppress(ValueError):
-        return msgspec.json.decode(next(stream_lines(path, BYTES_MAX), b""))
-    return msgspec.json.decode(decode_text(read_bytes(path, ""), "", InputError))
+        form = None
+    return _KINDS.get(str(form), "scenario" if path.suffix == ".toml" else None)
 
 
 def wrong_kind(where: str, wanted: str, kind: str) -> str:

@@ -1,10 +1,12 @@
 """Reads and writes files safely: failure files, whole-file writes, and file locks."""
 
 import errno
+import filecmp
 import json
 import os
 import re
 import stat
+import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -20,14 +22,14 @@ from paxos_des.errors import (
     mismatch,
     raise_if_from_outside,
 )
+from paxos_des.support.file_formats import BYTES_MAX as BYTES_MAX  # noqa: PLC0414 - re-exported
+from paxos_des.support.file_formats import format_of
 from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
 FAILURE_VERSION = 6
 """docs/formats.md says what each version adds."""
 
-BYTES_MAX = 32_000_000
-"""Maximum size of a failure file: about 100,000 overrides. Most failures have ten."""
 _PATH_LENGTH_MAX = 80
 _KEYS_PER_LINE = 8
 
@@ -151,30 +153,68 @@ def write_bytes(path: Path, content: bytes) -> None:
 
 @contextmanager
 def replacing(path: Path) -> Iterator[Path]:
-    """Provide a new file beside `path`, which replaces it if the block ends without an error."""
-    with suppress(FileNotFoundError):
-        path.lstat()  # a name that is too long fails now, not after the block
-    if path.exists() and not path.is_file():
-        yield path  # a pipe or a device, which cannot be replaced
+    """Provide a new file, which replaces `path` if the block ends without an error.
+
+    Every writer goes through here, so none replaces a file of another format than its own.
+    """
+    if is_device(path):
+        yield path
         return
-    part = path.with_name(f".{path.name[-100:]}.{os.getpid()}.part")
+    real = Path(os.path.realpath(path))
+    part = partial_file(real)
     try:
         part.touch()
         yield part
+        if real.exists() and not filecmp.cmp(part, real, shallow=False):
+            require_format(real, format_of(part, real.suffix), f"cannot write {short_path(path)}")
         with part.open("ab") as file:
             os.fsync(file.fileno())
-        part.replace(path)
+        part.replace(real)
     finally:
         part.unlink(missing_ok=True)
-    fsync_directory(path.parent)
+    fsync_directory(real.parent)
 
 
-def remove_partial_files(folder: Path, mark: str) -> None:
-    """Delete what `replacing` has left in a killed process, of files with a mark in their names."""
+def require_format(path: Path, form: str | None, what: str) -> None:
+    """Refuse to replace a file, unless it is empty or has this format."""
+    if not (path.exists() and path.stat().st_size):
+        return
+    if form in (None, "JSON"):
+        reject_file(what, "a different file has this name; move it, or choose another name")
+    if format_of(path) != form:
+        reject_file(what, f"the {form} would replace a file of another format; choose another name")
+
+
+def is_device(path: Path) -> bool:
+    """Return whether a path is a pipe, a device or a stream, which is written and not replaced."""
+    with suppress(FileNotFoundError):
+        mode = path.stat().st_mode  # a name that is too long fails now, not after the work
+        return not stat.S_ISREG(mode) or str(path).startswith(("/dev/std", "/dev/fd/", "/proc/"))
+    return False
+
+
+def partial_file(path: Path) -> Path:
+    """Return the file that this process writes before it replaces `path`."""
+    return path.with_name(f".{path.name[-100:]}.{os.getpid()}.part")
+
+
+def remove_partial_files(folder: Path, mark: str = "") -> None:
+    """Delete what `replacing` has left in a folder when its process was killed."""
     for part in folder.glob(".*.part"):
-        if re.fullmatch(rf".*{re.escape(mark)}.*\.\d+\.part", part.name):
+        found = re.fullmatch(rf".*{re.escape(mark)}.*\.(\d{{1,9}})\.part", part.name)
+        if found and not _may_be_running(int(found[1])):
             with suppress(OSError):
                 part.unlink()
+
+
+def _may_be_running(process_id: int) -> bool:
+    if sys.platform == "win32":  # which has no signal 0, but refuses to delete an open file
+        return False
+    try:
+        os.kill(process_id, 0)
+    except OSError as error:
+        return not isinstance(error, ProcessLookupError)
+    return True
 
 
 def read_bytes(path: Path, where: str, bytes_max: int = BYTES_MAX) -> bytes:

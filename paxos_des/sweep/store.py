@@ -15,16 +15,16 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from paxos_des.errors import InputError, raise_if_from_outside
+from paxos_des.migrations.tables import warn_of_wrong_numbers
 from paxos_des.search.failures.free_files import write_in_free_file
-from paxos_des.support.diagnostics import Diagnostic, reporting, warn
+from paxos_des.support.diagnostics import reporting
+from paxos_des.support.file_formats import FIGURE_FORMATS, is_own_file
 from paxos_des.support.files import reject_os_errors, short_path, write_bytes
-from paxos_des.sweep.client_downtime import (
-    UNOBSERVED,
-)
+from paxos_des.support.outputs import claim_folder, require_own
 from paxos_des.sweep.diagnostics import TaskNotes
 from paxos_des.sweep.message_counts import COUNTS, count_columns
 from paxos_des.sweep.metrics import Row
-from paxos_des.sweep.provenance import ATTRIBUTE, may_stop_clients, provenance_of, scenarios_of
+from paxos_des.sweep.provenance import ATTRIBUTE, provenance_of, scenarios_of
 
 TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 FIGURE, EARLIER = "service", "earlier"
@@ -54,13 +54,11 @@ class ResultStore:
         self._folder = folder
         self._tables: dict[str, Any] = {}
         if folder is not None:
-            try:
+            require_own(folder / TABLE, "Parquet table")
+            with reject_os_errors(f"{short_path(folder)}: cannot use folder"):
                 for one in (folder, folder / POINTS, folder / FAILURES):
                     one.mkdir(parents=True, exist_ok=True)
-            except (OSError, ValueError) as error:  # a ValueError if there is a null byte
-                raise_if_from_outside(error)
-                message = f"{short_path(folder)}: cannot use folder: {error}"
-                raise InputError(message) from None
+                    claim_folder("out", one)
 
     def __contains__(self, key: str) -> bool:
         return self._read(key) is not None
@@ -144,12 +142,7 @@ def load_table(path: str | Path) -> pd.DataFrame:
         raise InputError(message) from None
     found = _with_whole_lists(table)
     found.attrs = json.loads((table.schema.metadata or {}).get(_ATTRS, "{}"))
-    if UNOBSERVED not in found and any(map(may_stop_clients, scenarios_of(provenance_of(found)))):
-        text = "an earlier version made this table, and its numbers are wrong if a client was down"
-        warn(
-            Diagnostic("biased-measurement", where, f"{where}: {text}; run the sweep again"),
-            category=UserWarning,
-        )
+    warn_of_wrong_numbers(found, scenarios_of(provenance_of(found)), where)
     return found
 
 
@@ -192,8 +185,11 @@ def _replace_table(folder: Path, content: bytes) -> None:
         if table.is_file() and table.read_bytes() == content:
             return
         # The figures go first, so that none is left beside another table if this is interrupted.
-        figures = (folder / f"{FIGURE}.{form}" for form in ("png", "svg", "pdf"))
-        if files := [one for one in (*figures, table) if one.is_file()]:
+        forms = {folder / f"{FIGURE}{suffix}": form for suffix, form in FIGURE_FORMATS.items()}
+        files = [figure for figure, form in forms.items() if is_own_file(figure, form)]
+        if table.is_file():
+            files.append(table)
+        if files:
             places = (folder / EARLIER / str(number) for number in count(1))
             place = next(one for one in places if not one.exists())
             place.mkdir(parents=True)

@@ -132,7 +132,8 @@ def test_a_trace_that_cannot_be_written_is_refused_before_the_run(
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no full device here")
 def test_a_full_disk_is_reported_in_one_line() -> None:
-    assert_refuses("No space left", in_process("run", "duel", "--trace", "/dev/full"))
+    code, _, error = in_process("run", "duel", "--trace", "/dev/full")
+    assert_refuses("No space left", (code, "", error))
     with Path("/dev/full").open("w") as full:
         done = subprocess.run(
             [sys.executable, "-m", "paxos_des", "scenarios"],

@@ -130,7 +130,7 @@ def test_failures_by_chance_are_printed_with_intervals_and_the_measured_time(tmp
         (("--vary", "drop=0:0.5:0.1"), "a list of all values"),
         (("--vary", "delay=1ms..5ms"), "a list of all values"),
         (("--vary", "drop=0", "--seeds", "0:2", "--seed", "1"), "got both"),
-        (("--vary", "drop=0", "--csv", "."), "not a directory"),
+        (("--vary", "drop=0", "--csv", "."), "it is a directory"),
         (("--vary", "dorp=1"), "unknown key 'dorp' (did you mean 'drop'?)"),
         (("--vary", "drop=0", "--scenario", "lozzy"), "unknown scenario 'lozzy'"),
         (("--vary", "drop=0", "--set", "horizon=1s"), "nothing to measure"),

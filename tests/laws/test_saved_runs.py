@@ -165,7 +165,11 @@ def test_save_names_the_call_that_repeats_a_run_without_a_violation(keys):
 def test_no_file_is_written_that_replay_would_refuse(monkeypatch):
     monkeypatch.setattr("paxos_des.report.saved_run.BYTES_MAX", 100)
 
-    assert_refuses("at most 100 bytes", in_process("run", *OWN, "--save", "run.json"))
+    code, printed, error = in_process("run", *OWN, "--save", "run.json")
+
+    assert_refuses("at most 100 bytes", (code, "", error))
+    assert "violated" in printed
+    assert "Saved" not in printed
     assert not Path("run.json").exists()
 
 

@@ -124,6 +124,13 @@ def test_a_dead_worker_ends_the_sweep_in_one_sentence(tmp_path: Path) -> None:
     assert len(sweep(VARY, SMALL, replications=2, out=tmp_path)) == 6
 
 
+def test_a_metric_finds_the_digest_of_every_run():
+    metrics = {"has_digest": lambda run: run.digest is not None}
+    table = sweep({"acceptors": [3]}, horizon="1500ms", replications=2, metrics=metrics)
+
+    assert list(table["has_digest"]) == [1, 1]
+
+
 def test_a_violated_run_is_saved_as_a_failure_and_not_measured(tmp_path: Path) -> None:
     scenario = Scenario.named("duel").replace(protocol="accept-below-promise")
 

@@ -21,6 +21,7 @@ from paxos_des.errors import InputError
 from paxos_des.search.failures.edits import with_code
 from paxos_des.search.failures.failure import MADE_WITH, Failure
 from paxos_des.search.failures.saved_scenario import saved_name
+from paxos_des.support.file_formats import is_own_file
 from paxos_des.support.files import read_document, write_text
 
 
@@ -94,9 +95,15 @@ def _reuse(file: Path, document: Mapping[str, Any]) -> bool:
     except (InputError, KeyError, TypeError, AttributeError):  # damaged, or not a failure
         return False
     if saved["found"].get(MADE_WITH) != document["found"].get(MADE_WITH):
-        with suppress(OSError):
-            file.with_suffix(".html").unlink()
+        remove_page(file)
     return True
+
+
+def remove_page(file: Path) -> None:
+    """Delete the HTML report beside a failure file, if we wrote it."""
+    with suppress(OSError):  # then no new one can be written, either
+        if is_own_file(page := file.with_suffix(".html"), "HTML report"):
+            page.unlink()
 
 
 def _essence(document: Mapping[str, Any]) -> object:

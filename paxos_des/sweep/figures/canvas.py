@@ -10,7 +10,9 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from paxos_des.support.file_formats import FIGURE_FORMATS
 from paxos_des.support.files import write_bytes
+from paxos_des.support.outputs import require_own
 from paxos_des.support.version import __version__
 
 WIDTH_IN, HEIGHT_IN = 3.4, 2.3
@@ -95,11 +97,22 @@ def save(figure: Figure | Axes, path: str | Path, formats: Sequence[str] = FORMA
     """
     if isinstance(figure, Axes):
         figure = figure.figure.figure  # the first may be a subfigure
+    files = figure_files(path, formats)
+    for file in files:
+        write_bytes(file, _rendered(figure, file.suffix[1:]))
+    return files
+
+
+def figure_files(path: str | Path, formats: Sequence[str] = FORMATS) -> list[Path]:
+    """Return the files that `save` writes. Refuse a name that it derives from `path`, if another
+    program wrote that file.
+    """
     if formats is FORMATS and Path(path).suffix[1:] in FORMATS:
-        path, formats = Path(path).with_suffix(""), [Path(path).suffix[1:]]
+        return [Path(path)]
     files = [Path(f"{path}.{form}") for form in formats]
-    for file, form in zip(files, formats, strict=True):
-        write_bytes(file, _rendered(figure, form))
+    for file in files:
+        if file.suffix in FIGURE_FORMATS:
+            require_own(file, FIGURE_FORMATS[file.suffix])
     return files
 
 

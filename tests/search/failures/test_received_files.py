@@ -82,6 +82,33 @@ def test_code_beside_a_file_runs_only_with_trust(command):
     assert MARK.exists()
 
 
+@pytest.mark.parametrize("command", ["show", "replay"])
+@pytest.mark.parametrize(
+    "protocol", ['"guest.py"', '"guest.py:Guest"', '{node = "guest.py:Guest"}']
+)
+def test_a_scenario_file_needs_trust_for_code_outside_the_project(command, protocol):
+    folder = Path("received").rename("../outside")
+    (folder / "bug.toml").write_text(f"protocol = {protocol}")
+    arguments = command, str(folder / "bug.toml"), "--seed", "0"
+
+    assert_refuses("add --trust", in_process(*arguments))
+    assert_refuses("add --trust", in_process(*arguments, "--protocol", "multi-paxos"))
+    assert not MARK.exists()
+    in_process(*arguments, "--trust")
+    assert MARK.exists()
+
+
+def test_a_scenario_file_needs_no_trust_for_code_in_the_project():
+    Path("../bug.toml").write_text('protocol = "mine/received/guest.py:Guest"')
+    assert in_process("show", "../bug.toml", "--seed", "0")[0] == 0
+
+
+def test_a_scenario_file_cannot_import_a_module_that_lacks_its_class():
+    Path("bug.toml").write_text('protocol = "this:Guest"')
+    assert in_process("show", "bug.toml", "--seed", "0")[0] == 2
+    assert "this" not in sys.modules
+
+
 def test_a_test_does_not_trust_a_failure_in_another_folder():
     with pytest.raises(ValueError, match="trust=True"):
         assert_fixed("received/guest.json")

@@ -83,3 +83,35 @@ def test_the_report_says_if_shrinking_was_cut_short(monkeypatch, events, is_cut_
     _, printed, _ = in_process(*COMMAND[3:9], "--seeds", "0:1", "--jobs", "1")
 
     assert ("cut short" in " ".join(printed.split())) == is_cut_short
+
+
+KILLED_AT_A_FILE = """
+import os, pathlib, runpy, sys
+moment, pattern = sys.argv.pop(1), sys.argv.pop(1)
+
+def killing(part, target, replace=pathlib.Path.replace):
+    if moment == "after" or not target.match(pattern):
+        replace(part, target)
+    if target.match(pattern):
+        os.kill(os.getpid(), 9)
+
+pathlib.Path.replace = killing
+runpy.run_module("paxos_des", run_name="__main__")
+"""
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_a_search_that_is_killed_at_any_file_ends_with_the_same_files(tmp_path):
+    def files_after_search(folder):
+        assert in_process(*search, str(folder))[0] == 1
+        return {file.relative_to(folder) for file in folder.rglob("*")}
+
+    search = (*COMMAND[3:9], "--seeds", "0:1", "--jobs", "1", "--out")
+    whole = files_after_search(tmp_path / "whole")
+    for number, moment in enumerate(
+        ("before test_*.py", "after *-unfinished.json", "before *.html")
+    ):
+        folder = tmp_path / str(number)
+        command = (sys.executable, "-c", KILLED_AT_A_FILE, *moment.split(), *search, str(folder))
+        assert subprocess.run(command, capture_output=True, check=False).returncode == -9
+        assert files_after_search(folder) == whole, moment
