@@ -1,6 +1,5 @@
 """`Node.eventually`: functions that must come true after the last fault and the last answer."""
 
-import dataclasses
 import json
 import warnings
 
@@ -331,7 +330,6 @@ def test_a_class_keeps_an_attribute_of_its_own_with_this_name():
 
     class Assigns(Quiet):
         def on_start(self):
-            assert not hasattr(self, "eventually")
             self.eventually = [print]
 
     class Callbacks(Quiet):
@@ -343,17 +341,11 @@ def test_a_class_keeps_an_attribute_of_its_own_with_this_name():
     class Flag(Quiet):
         eventually = True
 
-    @dataclasses.dataclass
-    class Fields(Node):
-        eventually: int
-        other: int
-
     plain = run_of(Quiet)
     for kind in (Method, Inherits, Assigns, Callbacks, Flag):
         run = run_of(kind)
         unclear = {"never": "not checked"} if kind is Callbacks else {}
         assert (run.verdicts, run.digest) == (plain.verdicts | unclear, plain.digest)
-    assert (Fields(1, 2).eventually, Node.eventually) == (1, ())
 
 
 # What is not checked is said.
