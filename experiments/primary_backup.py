@@ -29,6 +29,7 @@ class Register(Node):
 
     operations = (("write", 1), ("write", 2), ("read",))
     model = register
+    nodes_needed = "all"
 
     def on_start(self) -> None:
         self.writes = self.storage.log("writes")

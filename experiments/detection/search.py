@@ -63,7 +63,7 @@ class Result(msgspec.Struct):
     """The runs of a search, and its first failure."""
 
     samples: list[Sample] = []
-    cpu_s: float = 0  # includes the time between the samples, which is mostly advisory runs
+    cpu_s: float = 0  # includes the time between the samples
     events: int = 0  # trace entries
     messages: int = 0
     has_overrun: bool = False
@@ -105,7 +105,7 @@ def search(job: Job) -> tuple[Result, Failure | None]:
     """Return a search's result and its first failure; without a twin, a stuck run will do."""
     with without_part(job.without), closing(Worker(config_of(job))) as worker:
         result, first = _measure(job, worker)
-    if first is None or (violation := first.violation or first.stall) is None:
+    if first is None or (violation := first.violation) is None:
         return result, None
     began_s = time.process_time()
     found = {"seed": job.first_seed + result.first_seeds - 1, "strategy": job.strategy}
@@ -137,9 +137,9 @@ def _measure(job: Job, worker: Worker) -> tuple[Result, Attempt | None]:
         start_s = time.process_time()
         attempt, kind = with_kind(attempt_seed, seed)
         end_s = time.process_time()
-        has_failed = bool(attempt.violation or (job.counts_stuck and attempt.stall))
+        has_failed = bool(attempt.violation) and (job.counts_stuck or not attempt.is_stuck)
         result.samples.append(Sample(kind, max(end_s - start_s, LEAST_S), has_failed))
-        if (has_failed and not failures) or (attempt.stall and first is None and not job.twin):
+        if (has_failed and not failures) or (attempt.is_stuck and first is None and not job.twin):
             first = attempt
             result.first_s, result.first_seeds = end_s - began_s, seed - job.first_seed + 1
         failures += has_failed

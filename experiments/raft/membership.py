@@ -26,6 +26,7 @@ class Membership(Raft):
 
     model = None  # type: ignore[assignment]
     operations = changes_and_adds  # type: ignore[assignment]
+    nodes_needed = "all"  # the members may be any of the servers
 
     def on_start(self) -> None:
         assert len(self.nodes) == SERVERS, f"nodes: expected {SERVERS}, got {len(self.nodes)}"

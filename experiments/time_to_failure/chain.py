@@ -26,6 +26,7 @@ def counter(state: int | None, operation: tuple[str]) -> tuple[int, int]:
 class Chain(Node):
     operations = (("add",), ("read",))
     model = counter
+    nodes_needed = "all"
 
     def on_start(self) -> None:
         self.place = self.nodes.index(self.name)

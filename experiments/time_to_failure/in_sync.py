@@ -153,6 +153,7 @@ class Broker(Node):
     invariants = (leaders_have_committed_records, latest_offset_never_goes_back)
     model = offsets
     operations = (("append",), ("latest",))
+    nodes_needed = "all"  # any broker may be the only one that is in sync
 
     def on_start(self) -> None:
         self.controller = self.nodes[0]

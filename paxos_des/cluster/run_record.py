@@ -1,18 +1,22 @@
 """Runs one simulation to its end, and returns everything that a `Run` is made from."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import NamedTuple
 from zlib import crc32
 
 import msgspec
 
 from paxos_des.checks.chosen import ChosenValues
+from paxos_des.checks.lost_writes import CONFIRMATION_US
 from paxos_des.checks.suite import Suite
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.guard.breakpoints import skipping_breakpoints
 from paxos_des.cluster.result import StatsCollector, summary_of
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.slow_start import Start
 from paxos_des.errors import NotSimulatedError, describe_gap
+from paxos_des.names import is_of_package
 from paxos_des.program_hooks import ProgramWords, program_hooks
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.scenario import Scenario
@@ -100,7 +104,39 @@ def record_run(
             diagnostics += tuple(Diagnostic("stalling-setting", *stall) for stall in stalls)
         hints = (diagnostics, simulation.protocol_start) if is_first else ((), None)
         states: dict[str, str] = {name: one.state for name, one in cluster.machines.items()}
+    if suite.lost_writes.suspects:
+        missing = None
+        if not suite.cut_short and (extend is None or is_of_package(extend)):
+            missing = _writes_still_missing(scenario, choices, checks, extend)
+        suite.lost_writes.confirm(missing)
     return RunRecord(
         cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,
         readable, None if own is None else str(own), states, *hints,
     )  # fmt: skip
+
+
+@skipping_breakpoints()
+def _writes_still_missing(
+    scenario: Scenario,
+    choices: ChoiceSource,
+    checks: tuple[str, ...],
+    extend: Callable[[Cluster], object] | None,
+) -> set[str] | None:
+    """Repeat a run for longer, because a write that seems lost may only be waiting in a queue.
+    Return None if an exception ends that run.
+    """
+    longer = scenario.replace(
+        grace_period_us=scenario.grace_period_us + CONFIRMATION_US,
+        horizon_us=scenario.horizon_us + CONFIRMATION_US,
+    )
+    simulation = Simulation(
+        longer, ChoiceSource(*choices.origin), Trace("nothing"), checks, stop_at=(), is_quiet=True
+    )
+    if extend is not None:
+        with simulation.env.extending():
+            extend(simulation.cluster)
+    with simulation, suppress(NotSimulatedError):
+        simulation.run()
+    if simulation.suite.cut_short or simulation.suite.gap:
+        return None
+    return simulation.suite.lost_writes.missing_for_good(simulation.env.now)

@@ -4,13 +4,12 @@
 translation is stored and saved.
 """
 
-from collections.abc import Collection, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Collection, Mapping
 from itertools import permutations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, mismatch
-from paxos_des.scenario.groups import DEFAULT_NODES
+from paxos_des.scenario.groups import usual_counts
 from paxos_des.scenario.keys import parse_keys
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
@@ -97,15 +96,6 @@ def unsized_groups(scenario: "Scenario") -> list[str]:
     return [] if is_whole_table else unsized
 
 
-def resized(scenario: "Scenario", group: str, sizes: Iterable[int]) -> dict[int, "Scenario"]:
-    """Return the scenario with each size of a group that its other keys allow."""
-    key, scenarios = size_key(scenario.definition.kinds, group), {}
-    for size in sizes:
-        with suppress(ScenarioError):
-            scenarios[size] = scenario.replace(**{key: size})
-    return scenarios
-
-
 def actual_count(scenario: "Scenario", key: str) -> int:
     """Return the value that one of the `ROLE_KEYS` has in effect for a custom protocol."""
     groups = scenario.groups
@@ -166,7 +156,7 @@ def replacements(groups: Collection[str], counts: Counts, spelled_out: Collectio
 
 def with_own_counts(
     keys: Mapping[str, Any],
-    groups: Collection[str],
+    groups: Mapping[str, type],
     sizes: Mapping[str, int],
     failed: Mapping[str, int],
     where: str = "",
@@ -177,7 +167,7 @@ def with_own_counts(
     """
     others = {key: keys[key] for key in keys if key not in ROLE_KEYS}
     inherited = {
-        "nodes": {group: sizes.get(group, DEFAULT_NODES) for group in groups},
+        "nodes": {group: sizes.get(group, usual) for group, usual in usual_counts(groups).items()},
         "failed_nodes": {group: failed[group] for group in groups if group in failed},
     }
     counts = {key: keys[key] for key in ROLE_KEYS if key in keys}

@@ -8,11 +8,14 @@ from typing import Any
 from paxos_des.names import did_you_mean, group_of
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.rules import NodeCounts
 from paxos_des.scenario.unserved_clients import fit_workload
 
 DEFAULT_NODES = 3
+DEFAULT_SIZES = (DEFAULT_NODES, 4, 5)
+"""The sizes that searches try for a class without `cluster_sizes`."""
 _NODES_MAX = 1_000
 _SIZES_SEARCHED = 5
 
@@ -39,9 +42,18 @@ def usual_counts(kinds: Mapping[str, type]) -> dict[str, int]:
 
 
 def searched_counts(kinds: Mapping[str, type]) -> list[dict[str, int]]:
-    """Return the values of `nodes` that searches try: all that the smallest declared sizes give."""
+    """Return the values of `nodes` that searches try, starting with the usual one.
+
+    The smallest declared sizes are combined freely. Other groups grow one at a time, so that a
+    quorum counted in the wrong group fails too. Groups that need a majority grow first.
+    """
+    usual = usual_counts(kinds)
     sizes = [declared_sizes(kind)[:_SIZES_SEARCHED] or [DEFAULT_NODES] for kind in kinds.values()]
-    return [dict(zip(kinds, counts, strict=True)) for counts in product(*sizes)]
+    others = [dict(zip(kinds, counts, strict=True)) for counts in product(*sizes)]
+    growing = [group for group, kind in kinds.items() if not declared_sizes(kind)]
+    growing.sort(key=lambda group: declaration_of(kinds[group]) is not None)
+    others += [usual | {group: size} for group in growing for size in DEFAULT_SIZES]
+    return [usual, *(counts for counts in others if counts != usual)]
 
 
 def fit_groups(
@@ -59,6 +71,8 @@ def fit_groups(
     groups, counts = tuple(protocol.kinds), dict(values["nodes"].groups)
     if not groups:
         return
+    if "protocol" in given and "nodes" not in values["given_keys"] and _has_sizes(protocol):
+        counts = {}  # they were the usual ones of the previous protocol
     if counts.keys() != set(groups):
         if "nodes" not in given:
             counts = {}
@@ -71,6 +85,10 @@ def fit_groups(
     names = (f"{group}-{index}" for group in groups for index in range(counts[group]))
     if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):
         values["first_contact"] = "highest"
+
+
+def _has_sizes(protocol: ProtocolDefinition) -> bool:
+    return any(map(declared_sizes, protocol.kinds.values()))
 
 
 def failed_in(groups: Mapping[str, Names], voters: Names, failed: int | NodeCounts) -> Names:

@@ -17,7 +17,7 @@ class UntestedWarning(InputWarning):
 
 
 class LostWriteWarning(UntestedWarning):
-    """Warns of an [acknowledged write that no node learns](checks.md#lost-writes)."""
+    """Warns of a [possible lost write](checks.md#lost-writes) that `lost-write` cannot judge."""
 
 
 class Kind(NamedTuple):
@@ -37,14 +37,9 @@ _ONE_RUN = {"run": "one run proves little"}
 _NO_COVERAGE = _ONE_RUN | {"explore": "it lists these under `not covered`"}
 
 KINDS: Mapping[str, Kind] = {
-    "lost-write": Kind(
-        "A node acknowledges a `put` that [never reaches the log](checks.md#lost-writes).",
-        "Reply only after the request is learned.",
-        level="serious", skipped_by=_NO_RESPONSES, category=LostWriteWarning,
-    ),
     "unchecked-write": Kind(
         "An acknowledged `transfer`, which may be a write, never reaches the log.",
-        "Declare a `model`.", skipped_by=_NO_RESPONSES,
+        "Declare a `model`.", skipped_by=_NO_RESPONSES, category=LostWriteWarning,
     ),
     "ignored-attribute": Kind(
         "Learned dataclasses differ only in an attribute that is not a field.",

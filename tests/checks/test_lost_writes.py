@@ -1,7 +1,8 @@
-"""Without a model, an acknowledged write that no node learns gets a warning."""
+"""Without a model, an acknowledged write that no node learns violates `lost-write`."""
 
-import shlex
+import json
 import warnings
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -10,9 +11,7 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import LostWriteWarning, Node, Scenario, simulate
-from paxos_des.cluster.untested import UntestedWarning
-from paxos_des.search import fuzz
-from paxos_des.search.fuzzing.strict import strict_result
+from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.testing import assert_safe, runs
 
 
@@ -36,6 +35,10 @@ class Server(Node):
     def log(self, slot, request):
         yield self.sleep(0, self.settings["lag"])
         self.learned(slot, {"batch": [request]})
+
+
+class Fixed(Server):
+    params = {**Server.params, "skips": -1}  # noqa: RUF012
 
 
 class Reader(Server):
@@ -66,21 +69,113 @@ def scenario(protocol=Server, **keys):
 
 @pytest.mark.parametrize("result", ["none", "ok", "slot"])
 def test_a_write_is_lost_if_the_log_moves_past_it(result):
-    with pytest.warns(LostWriteWarning, match="client-0 #1 put x 1 was acknowledged"):
-        assert simulate(scenario(params={"usual": result, "skipped": result})).lost_write
+    run = simulate(scenario(params={"usual": result, "skipped": result}))
+
+    assert run.verdicts["lost-write"] == run.verdict == "violated"
+    assert run.lost_write.startswith("client-0 #1 put x 1 was acknowledged")
+    assert [one["event"] for one in run.violations[0].entries] == ["invoke", "complete", "learn"]
 
 
 def test_a_write_is_lost_even_if_the_workload_never_ends():
     endless = scenario(requests=1_000, delay="100ms", request_timeout="1s", horizon="1s")
 
-    with pytest.warns(LostWriteWarning, match="client-0 #1"):
-        simulate(endless)
+    assert "client-0 #1" in simulate(endless).lost_write
 
 
 def test_the_last_write_is_lost_only_if_the_run_continues():
-    assert simulate(scenario(params={"skips": 2})).lost_write is None
-    with pytest.warns(LostWriteWarning, match="client-0 #2"):
-        simulate(scenario(params={"skips": 2}, grace_period="2s"))
+    assert simulate(scenario(params={"skips": 2})).ok
+    assert "client-0 #2" in simulate(scenario(params={"skips": 2}, grace_period="2s")).lost_write
+
+
+@pytest.mark.parametrize("protocol", [Server, Postpones])
+def test_the_check_changes_no_digest_and_a_saved_trace_has_its_verdict(protocol, tmp_path):
+    run = simulate(scenario(protocol))
+    run.trace.save(tmp_path / "trace.jsonl")
+
+    checked = json.loads(in_process("check", str(tmp_path / "trace.jsonl"), "--json")[1])
+
+    assert run.digest == simulate(scenario(protocol), checks=["agreement"]).digest
+    expected = "violated" if protocol is Server else "ok"
+    assert checked["verdicts"]["lost-write"] == run.verdicts["lost-write"] == expected
+
+
+def test_a_run_that_cannot_be_repeated_is_unknown():
+    run = simulate(scenario(Postpones), extend=lambda _: None)
+
+    assert "may have ended too early" in run.reasons["lost-write"]
+
+
+class Coalesces(Node):
+    """Of the requests that arrive within 20 ms, it logs only the last."""
+
+    def on_start(self):
+        self.waiting, self.slots = [], 0
+
+    def on_request(self, request):
+        self.waiting.append(request)
+        self.set_timer("flush", 0.02)
+
+    def on_timer(self, _):
+        self.learned(self.slots, self.waiting[-1])
+        self.slots += 1
+        while self.waiting:
+            self.reply(self.waiting.pop())
+
+
+class CoalescesAppends(Coalesces):
+    @staticmethod
+    def operations(_random, client, number):
+        return "append", "x", f"{client}/{number}"
+
+
+class CoalescesKeys(Coalesces):
+    @staticmethod
+    def operations(_random, client, number):
+        return "put", client, number
+
+
+@pytest.mark.parametrize(
+    ("protocol", "verdict"),
+    [(Coalesces, "ok"), (CoalescesAppends, "violated"), (CoalescesKeys, "violated")],
+)
+def test_only_an_overlapping_put_of_the_same_key_hides_a_write(protocol, verdict):
+    run = simulate(scenario(protocol, clients=3, requests=9, grace_period="2s"))
+
+    assert run.verdicts["lost-write"] == verdict
+
+
+FORMS = {
+    "operation": lambda request: request.operation,
+    "text": lambda request: json.dumps(request.operation),
+    "bytes": lambda _: b"opaque",
+    "fields": lambda request: (None, request.number, request.client),
+    "no-op": lambda _: (7, None),
+}
+
+
+class Rewrites(Node):
+    """Logs the request with the number `which`, or all of them, in one of the `FORMS`."""
+
+    params = {"form": "operation", "which": 1}  # noqa: RUF012
+
+    def on_request(self, request):
+        form, which = FORMS[self.params["form"]], self.params["which"]
+        self.learned(request.number, form(request) if which in (request.number, -1) else request)
+        self.reply(request)
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_write_that_may_be_logged_in_another_form_is_unknown(form):
+    run = simulate(scenario(Rewrites, params={"form": form}))
+
+    assert run.verdicts["lost-write"] == ("violated" if form == "no-op" else "unknown")
+
+
+def test_a_log_without_requests_is_not_checked():
+    run = simulate(scenario(Rewrites, params={"which": -1}, grace_period="2s"))
+
+    assert run.ok
+    assert "lost-write" not in run.verdicts
 
 
 @pytest.mark.parametrize(
@@ -90,7 +185,6 @@ def test_a_refusal_is_not_a_lost_write(usual, refusal):
     assert simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write is None
 
 
-@pytest.mark.filterwarnings("ignore:lost writes were not checked")
 @pytest.mark.parametrize("protocol", [Reader, SkipsRepeats, Postpones, WithoutLog])
 def test_a_request_may_bypass_the_log_or_wait_for_it(protocol):
     assert simulate(scenario(protocol, grace_period="2s")).lost_write is None
@@ -106,36 +200,35 @@ def test_a_write_that_is_learned_late_is_not_lost_whenever_the_run_ends():
             assert simulate(late, seed=seed).lost_write is None, seed
 
 
-def test_a_lost_write_fails_only_a_strict_search_even_after_resuming(tmp_path):
-    for _ in range(2):
-        with pytest.warns(LostWriteWarning, match="with seed 0, client-0 #1"):
-            report = fuzz(scenario(), 2, folder=tmp_path)
+@pytest.mark.usefixtures("no_fresh_process", "few_similar_runs", "few_watched_steps")
+def test_a_search_saves_a_lost_write_which_passes_once_fixed(tmp_path):
+    [bug] = fuzz(scenario(), 2, folder=tmp_path).bugs
 
-        assert (report.verdict, strict_result(report).verdict) == ("ok", "violated")
+    failure = Failure.load(tmp_path / bug.report.file, trust=True)
 
-    _, *arguments = shlex.split(report.about_lost_writes.partition("to reproduce it: ")[2])
-    assert report.lost_writes[0] in in_process(*arguments)[2]
+    assert (failure.check, replay_failure(failure).verdict) == ("lost-write", "violated")
+    fixed = failure.scenario.replace(protocol=Fixed, params={})
+    assert replay_failure(replace(failure, scenario=fixed, original=None)).verdict == "ok"
 
 
-def test_a_hypothesis_test_warns_of_a_lost_write():
+def test_a_lost_write_fails_a_hypothesis_test():
     @settings(max_examples=1, database=None)
     @given(runs(scenario()))
     def check(run):
         assert_safe(run)
 
-    with pytest.warns(LostWriteWarning):
+    with pytest.raises(AssertionError, match="lost-write is violated"):
         check()
 
 
 @pytest.mark.extras
-def test_a_sweep_warns_of_a_lost_write():
-    from paxos_des.sweep import sweep  # noqa: PLC0415 - it needs pandas
+def test_a_sweep_counts_a_lost_write():
+    arguments = "--protocol", scenario().protocol, "--set", "nodes=1", "--vary", "clients=1"
 
-    with warnings.catch_warnings(record=True, action="ignore") as caught:
-        warnings.simplefilter("always", LostWriteWarning)
-        sweep({"requests": [3]}, scenario(), replications=1, jobs=1)
+    code, printed, errors = in_process("sweep", *arguments, "--replications", "1", "--jobs", "1")
 
-    assert [one.category for one in caught] == [LostWriteWarning]
+    assert code == 1
+    assert "lost-write" in printed + errors
 
 
 class Saves(Server):
@@ -144,7 +237,7 @@ class Saves(Server):
         return "save", "x", number
 
 
-@pytest.mark.parametrize(("skips", "categories"), [(1, [UntestedWarning]), (-1, [])])
+@pytest.mark.parametrize(("skips", "categories"), [(1, [LostWriteWarning]), (-1, [])])
 def test_an_unknown_operation_that_misses_the_log_is_reported_as_unchecked(skips, categories):
     with warnings.catch_warnings(record=True, action="always") as caught:
         assert simulate(scenario(Saves, params={"skips": skips})).lost_write is None

@@ -19,25 +19,9 @@ class Echo(Node):
         return self.name
 
 
-class OnlyThree(Echo):
-    def on_start(self):
-        assert len(self.nodes) == 3
-
-
 class DeadHandler(Echo):
     def on_timer(self, timer):
         pass
-
-
-class RespondsOnce(DeadHandler):
-    def on_request(self, request):
-        if request.number == 0:
-            self.reply(request)
-
-
-class NeverResponds(Node):
-    def on_request(self, _):
-        self.learned(0, "value")
 
 
 def settles(nodes):
@@ -66,8 +50,6 @@ def search(protocol, *options):
         (Echo, [], 0, ""),
         (Settles, [], 0, ""),
         (Settles, ["own", "--check", "something-chosen"], 0, ""),
-        (OnlyThree, [], 1, "with 5 nodes"),
-        (RespondsOnce, [], 1, "stuck"),
         (DeadHandler, [], 3, "DeadHandler.on_timer"),
         (Settles, ["own"], 3, "settles"),
         (Misspelt, ["duel"], 3, "Misspelt.on_learned"),
@@ -78,7 +60,6 @@ def test_only_strict_mode_fails_on_advisory_findings(protocol, options, expected
 
     assert code == expected
     assert reason in printed.splitlines()[-1]
-    assert ("cluster_sizes" in printed) == (protocol is OnlyThree)
     assert search(protocol, *options)[0] == 0
 
 
@@ -87,12 +68,3 @@ def test_json_contains_both_verdicts():
 
     document = json.loads(printed)
     assert (code, document["verdict"], document["strict"]["verdict"]) == (3, "ok", "unknown")
-
-
-def test_a_protocol_that_always_stalls_is_not_described_as_rarely_stuck():
-    document = json.loads(search(RespondsOnce, "--json")[1])
-    printed = search(NeverResponds)[1]
-
-    assert 0 < document["stuck"] == document["checked_for_liveness"] < document["schedules"]
-    assert printed.splitlines()[0].endswith("no request got a response in 10 schedules")
-    assert "nodes_needed" not in printed

@@ -72,7 +72,6 @@ _SHORT_LEASE = {
     "reads": "lease", "lease_duration": "30ms",
 }  # fmt: skip
 MISTAKES = {
-    "lost-write": Mistake(_FORGETS),
     "unchecked-write": Mistake(_FORGETS, operation="transfer"),
     "ignored-attribute": Mistake(
         on_start("entry = Entry(1); entry.origin = self.name; self.learned(99, entry)"),

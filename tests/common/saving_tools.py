@@ -13,8 +13,8 @@ from obvious_bugs import Mute, Selfish
 from shell import in_process
 
 from paxos_des import InputError, Scenario, simulate
-from paxos_des.cli.fuzz import _save_stall
-from paxos_des.search.fuzzing.worker import StuckSchedule
+from paxos_des.cli.fuzz import _save_late
+from paxos_des.search.fuzzing.worker import LateSchedule
 from paxos_des.sweep import sweep
 from paxos_des.testing import ClusterMachine, SafetyViolation, assert_safe, runs
 
@@ -49,10 +49,10 @@ def _explore():
     return in_process("explore", "--protocol", NAME, "--set=nodes=2", "--out", str(FOUND))[0] == 1
 
 
-def _stuck_schedule():
+def _late_schedule():
     scenario = Scenario(protocol=Mute, nodes=1, requests=1, liveness_deadline="100ms")
     FOUND.mkdir(exist_ok=True)
-    _save_stall(StuckSchedule(0, "", scenario.to_dict()), FOUND)
+    _save_late(LateSchedule(0, "", scenario.to_dict()), FOUND)
     return True
 
 
@@ -99,7 +99,7 @@ SEARCHES = {
     "fuzz --out": lambda: _fuzz("--out", str(FOUND)),
     "fuzz": _fuzz,
     "explore": _explore,
-    "stuck schedule": _stuck_schedule,
+    "late schedule": _late_schedule,
     "sweep": _sweep,
 }
 TESTS = {

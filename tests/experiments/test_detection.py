@@ -109,11 +109,11 @@ def test_a_search_ends_at_each_limit(limit):
 
 
 def test_a_stuck_run_counts_only_for_a_liveness_bug():
-    asked = run.make_parser("").parse_args(["--twins", "--seeds", "32", "--max-failures", "1"])
-    chain = BUGS["chain.ShortMemory"]  # even the correct chain needs all its nodes
+    asked = run.make_parser("").parse_args(["--seeds", "32", "--max-failures", "1"])
+    bug = BUGS["raft.start_election.7"]
 
-    assert search(run.job_of(chain, asked))[0].failures == 0
-    assert search(run.job_of(replace(chain, group="liveness"), asked))[0].failures == 1
+    assert search(run.job_of(replace(bug, group="hard"), asked))[0].failures == 0
+    assert search(run.job_of(bug, asked))[0].failures == 1
 
 
 def test_a_disabled_part_makes_no_runs():

@@ -84,9 +84,9 @@ def test_a_write_lost_to_faults_at_steps_is_lost_again_by_its_schedule(tmp_path)
     search = StepFaults(Scenario.named("own").replace(protocol=protocol), CHECKS)
 
     attempts = (search.attempt_part("slow faults", seed) for seed in range(100))
-    found = next(attempt for attempt in attempts if attempt.lost_write)
+    found = next(attempt for attempt in attempts if attempt.violation)
 
-    assert simulate(found.scenario, schedule=found.schedule()).lost_write == found.lost_write
+    assert simulate(found.scenario, schedule=found.schedule()).lost_write == found.violation.message
 
 
 def test_reports_do_not_change_the_search_for_a_disagreement(tmp_path):

@@ -27,7 +27,7 @@ from paxos_des.search.fuzzing import untried
 from paxos_des.search.fuzzing.report import FuzzReport
 from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario
 from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation
-from paxos_des.search.fuzzing.worker import StuckSchedule
+from paxos_des.search.fuzzing.worker import LateSchedule
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
@@ -361,8 +361,8 @@ def stuck_commands(seeds):
     for seed in seeds:
         varied = variation.scenario_of(seed, earlier_runs=SMALL_FIRST + seed)
         if simulate(varied, seed=seed, schedule=()).verdict == "violated":
-            report.first_stuck = StuckSchedule(seed, "", varied.to_dict())
-            yield Command.of_line(report.stuck_command("--no-shrink"))
+            report.first_late = LateSchedule(seed, "", varied.to_dict())
+            yield Command.of_line(report.late_command("--no-shrink"))
         drawn = draw_scenario(fitter, seed).replace(**down)
         if simulate(drawn, seed=seed, schedule=()).verdict == "violated":
             yield Command.of_line(StuckRun(drawn, seed, 0, 0).command)
@@ -400,12 +400,12 @@ class Listens(Node):
 @pytest.mark.parametrize("name", ["greets.py:Greets", "a=greets.py:Greets,b=greets.py:Listens"])
 def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name):
     Path("greets.py").write_text(TAKES_NO_REQUESTS, encoding="utf-8")
-    found = Command(("fuzz", name, "--seeds", "12", "--jobs", "1", "--set", "requests=30"))
+    found = Command(("fuzz", name, "--seeds", "9", "--no-shrink", "--set", "requests=30"))
 
-    assert "stuck" in found.text
+    assert "liveness is violated" in found.text
     assert "add --set requests=0." in " ".join(found.text.split())
     assert "nodes_needed" not in found.text
-    assert "stuck" not in found.with_words("--set", "requests=0").text
+    assert "is violated" not in found.with_words("--set", "requests=0").text
 
 
 @pytest.mark.sampled(every=2)

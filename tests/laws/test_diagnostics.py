@@ -117,7 +117,7 @@ def test_a_function_silences_a_kind_or_raises_it(tool):
 
 def test_a_raised_warning_keeps_the_result_and_hides_no_violation():
     with pytest.raises(LostWriteWarning) as raised:
-        simulate("own", strict=True, **planted("lost-write"))
+        simulate("own", error="unchecked-write", **planted("unchecked-write"))
     assert raised.value.result.verdict == "ok"
     keys = Mistake(MISTAKES["ignored-result"].body + "invariant = (bool,)").write("both.py")
     run = simulate("own", error="all", **keys)
@@ -159,7 +159,7 @@ def test_a_command_names_the_kind_and_acts_on_it(name):
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-@pytest.mark.parametrize(("kind", "code"), [("lost-write", 1), ("ignored-attribute", 3)])
+@pytest.mark.parametrize(("kind", "code"), [("ignored-attribute", 3)])
 def test_strict_mode_is_the_same_in_every_command(name, kind, code):
     keys, expected = planted(kind), 0 if name in KINDS[kind].skipped_by else code
     assert command(name, keys, "--strict")[0] == expected
@@ -225,14 +225,14 @@ def test_several_scenarios_count_with_their_strict_verdicts():
 
 
 def many_mistakes():
-    kinds = "lost-write", "dropped-call", "idle-setting", "never-ran"
+    kinds = "unchecked-write", "dropped-call", "idle-setting", "never-ran"
     body = "".join(MISTAKES[kind].body for kind in kinds)
-    keys = Mistake(body, keys=MISTAKES["idle-setting"].keys).write()
+    keys = Mistake(body, keys=MISTAKES["idle-setting"].keys, operation="transfer").write()
     os.utime(keys["protocol"], (1, 1))  # a file that is newer than the process never resumes
     return keys
 
 
-MANY = {"lost-write", "dropped-call", "idle-setting"}
+MANY = {"unchecked-write", "dropped-call", "idle-setting"}
 
 
 def test_the_diagnostics_of_fuzz_do_not_depend_on_workers_or_resuming():
@@ -256,12 +256,12 @@ def test_the_diagnostics_of_a_sweep_do_not_depend_on_workers_or_resuming():
     assert by_sweep(keys | {"out": "out", "on_progress": pytest.fail}, vary) == alone  # no new run
 
     earlier = sorted(Path("out/earlier").iterdir())
-    rest = by_sweep(keys | {"out": "out", "ignore": "lost-write"}, vary)
+    rest = by_sweep(keys | {"out": "out", "ignore": "unchecked-write"}, vary)
     assert [
         Diagnostic(**one) for one in load_table("out/table.parquet").attrs["diagnostics"]
     ] == rest
     assert (kinds_of(rest), sorted(Path("out/earlier").iterdir())) == (
-        MANY - {"lost-write"},
+        MANY - {"unchecked-write"},
         earlier,
     )
 
@@ -317,7 +317,7 @@ def test_another_projects_code_is_one_untested_warning():
     assert len(said) == 1
 
 
-NAMES = st.sets(st.sampled_from(["all", "lost-write", "usage"]))
+NAMES = st.sets(st.sampled_from(["all", "unchecked-write", "usage"]))
 
 
 @settings(max_examples=50, derandomize=True, database=None)
@@ -337,7 +337,7 @@ def test_a_named_kind_wins_over_all_and_nothing_is_both_ignored_and_fatal(ignore
 
 @pytest.mark.parametrize(
     ("kind", "least"),
-    [("lost-write", 1), ("long-timer", 5), ("slow-start", 18), ("no-contact", 20)],
+    [("unchecked-write", 1), ("long-timer", 5), ("slow-start", 18), ("no-contact", 20)],
 )
 def test_a_kind_holds_from_its_share_of_the_runs_on(kind, least):
     for count in (least - 1, least):

@@ -69,13 +69,12 @@ def test_one_fault_does_not_hide_that_no_node_has_restarted(keys):
     assert {"restarts", "per-slot phase 1"} <= named_in(report)
 
 
-@pytest.mark.parametrize("stuck", [0, 1])
-def test_more_seeds_are_no_advice_for_a_protocol_that_is_stuck_with_its_first_leader(stuck):
+def test_more_seeds_are_the_advice_if_a_short_search_keeps_its_first_leader():
     report = fuzz(Scenario(protocol=Raft, requests=1, drop=0.01), 1, strategy="random-delays")
-    report = replace(report, stuck=stuck, situations=Counter([LEADER]))
+    report = replace(report, situations=Counter([LEADER]))
 
     (sentence,) = (one for one in report.not_tried if "changes of leader" in one)
-    assert ("More seeds" in sentence) == (not stuck)
+    assert "More seeds" in sentence
 
 
 class Chatter(Node):

@@ -155,8 +155,8 @@ class NeedsOne(Node):
 
 
 def test_a_stuck_schedule_without_clients_is_not_safe_and_all_deadlines_count():
-    report = fuzz(protocol=NeedsOne, seeds=range(24), jobs=1)
+    report = fuzz(protocol=NeedsOne, nodes=3, seeds=range(24), shrink=False)
 
-    assert report.unknown == report.schedules
+    assert report.unknown == report.schedules - report.stuck
     assert 0 < report.stuck < report.checked_for_liveness
     assert report.checked_for_liveness == report.schedules - report.skipped["all-have-heard"]

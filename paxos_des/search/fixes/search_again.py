@@ -41,7 +41,7 @@ class Searched:
     failure: Failure | None = None  # with the same bug; it ends the search
     unanswered: list[SeededRun] = field(default_factory=list)
     late: list[SeededRun] = field(default_factory=list)  # they violate `liveness`
-    stalls: int = 0  # runs that miss a deadline which the search has added: see `LastingShare`
+    stalls: int = 0  # runs that are stuck, without being the bug: see `LastingShare`
 
 
 def search_again(failure: Failure, events: int, others: OtherBugs) -> Searched:
@@ -58,15 +58,15 @@ def search_again(failure: Failure, events: int, others: OtherBugs) -> Searched:
         searched.schedules += 1
         others.reached.update(attempt.reached)
         # The strategy has repeated a stall for longer.
-        budget.charge(attempt.steps * (1 if attempt.stall is None else 1 + PATIENCE))
-        if attempt.stall is not None:
-            searched.stalls += 1
-        elif attempt.unanswered and attempt.violation is None:
+        budget.charge(attempt.steps * (1 + PATIENCE if attempt.is_stuck else 1))
+        if attempt.unanswered and attempt.violation is None:
             searched.unanswered.append(SeededRun(attempt.scenario, seed))
         if (violation := attempt.violation) is None:
             continue
         if is_same_bug(violation, failure):
             searched.failure = _failure_of(attempt, failure.check, failure)
+        elif attempt.is_stuck:
+            searched.stalls += 1
         elif violation.check == "liveness":
             searched.late.append(SeededRun(attempt.scenario, seed))
         elif others.first is None and not violation.is_at_end:

@@ -1,7 +1,7 @@
 """What `fuzz` searches if the user names no scenario.
 
-Paxos and its variants get `DrawnScenarios`. A user's protocol gets its preset, with the sizes that
-its classes declare, and with a share of lasting faults. Only the default strategy does this: the
+Paxos and its variants get `DrawnScenarios`. A user's protocol gets its preset, in several cluster
+sizes and with a share of lasting faults. Only the default strategy does this: the
 others never vary a scenario, so they search the one that `run` uses.
 
 The search never changes a key that the user has set, so some keys disable a part of it.
@@ -13,6 +13,7 @@ For any protocol:
 
 For a custom protocol:
 
+- Without a `liveness_deadline`, heavy loss or long delays disable the liveness runs.
 - `nemesis`, or a node that stays down, disables permanent faults.
 - `nemesis` or `liveness_deadline` disables runs in which successive phases, such as Prepare and
   Accept, are forced to reach different quorums.
@@ -44,10 +45,10 @@ from functools import partial
 from typing import NamedTuple
 
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.groups import DEFAULT_NODES, declared_sizes, searched_counts, usual_counts
+from paxos_des.scenario.acceptor_counts import unsized_groups
+from paxos_des.scenario.groups import searched_counts
 from paxos_des.scenario.implicit_nemesis import keeping_nodes_down
 from paxos_des.scenario.keys import parse_setting
-from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol_change import setting_later
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of
 from paxos_des.scenario.scenario import Scenario, as_scenario, with_protocol
@@ -83,21 +84,12 @@ class Unnamed(NamedTuple):
         if strategy != DEFAULT:
             return keeping_nodes_down(with_protocol(preset, self.protocol, (self.where, self.keys)))
         if not definition.draws_scenarios:
-            preset = _with_declared_sizes(preset, definition)
             return _sparing_faults(with_protocol(preset, self.protocol, (self.where, self.keys)))
         Scenario().parse({**named, **self.keys}, self.where)  # an error then names the place
         fitter = Fitter({"name": DRAWN, **named, **self.keys})
         if fitter.misfit is not None:
             raise ScenarioError(fitter.misfit)
         return fitter.simplest
-
-
-def _with_declared_sizes(preset: Scenario, definition: ProtocolDefinition) -> Scenario:
-    if any(map(declared_sizes, definition.kinds.values())):
-        with suppress(ScenarioError):  # the protocol may need further keys of the user
-            sized = preset.replace(protocol=definition.name, nodes=usual_counts(definition.kinds))
-            return sized.with_given_keys(preset.given_keys)
-    return preset
 
 
 def _sparing_faults(scenario: Scenario) -> Scenario:
@@ -112,30 +104,27 @@ def _sparing_faults(scenario: Scenario) -> Scenario:
 
 def is_searched_as_run(scenario: Scenario) -> bool:
     """Return whether the result of `Unnamed.scenario` is what `run` makes of the same keys."""
-    definition = scenario.definition
-    has_other_sizes = set(usual_counts(definition.kinds).values()) != {DEFAULT_NODES}
     has_other_nemesis = scenario.nemesis is not None and scenario.healed_us is None
-    return not (definition.draws_scenarios or has_other_sizes or has_other_nemesis)
+    return not (scenario.definition.draws_scenarios or has_other_nemesis)
 
 
 def default_strategy(scenario: Scenario, checks: tuple[str, ...]) -> Strategy:
     """Return the strategy for the result of `Unnamed.scenario`."""
     if scenario.definition.draws_scenarios:
         return DrawnScenarios(scenario, checks)
-    if others := _with_other_sizes(scenario):
+    if others := with_other_sizes(scenario):
         return SeveralSizes(scenario, others, partial(_strategy_of_one_size, checks=checks))
     return _strategy_of_one_size(scenario, checks)
 
 
-def _with_other_sizes(scenario: Scenario) -> list[Scenario]:
-    """Return the scenario with each other declared size that fits the user's keys."""
-    kinds, found = scenario.definition.kinds, []
-    if "nodes" in scenario.given_keys or not any(map(declared_sizes, kinds.values())):
-        return []
-    for counts in searched_counts(kinds):
-        if counts != dict(scenario.nodes.groups):
+def with_other_sizes(scenario: Scenario) -> list[Scenario]:
+    """Return the scenario with each other size that searches try, if it fits the user's keys."""
+    usual, found = dict(scenario.nodes.groups), []
+    free = {group: scenario.definition.kinds[group] for group in unsized_groups(scenario)}
+    for counts in searched_counts(free):
+        if (nodes := usual | counts) != usual:
             with suppress(ScenarioError):  # a fault may name a node that is missing then
-                found.append(scenario.replace(nodes=counts).with_given_keys(scenario.given_keys))
+                found.append(scenario.replace(nodes=nodes).with_given_keys(scenario.given_keys))
     return found
 
 

@@ -12,7 +12,6 @@ import pytest
 from paxos_des import Node, Scenario, simulate
 from paxos_des.node.runtime.ignored_attributes import IgnoredAttributes
 from paxos_des.search import fuzz
-from paxos_des.search.fuzzing.strict import strict_result
 
 
 @dataclass
@@ -188,7 +187,7 @@ class Cached(Entry):
 @pytest.mark.parametrize(
     ("kind", "verdict"), [(Entry, "unknown"), (Declared, "violated"), (Cached, "ok")]
 )
-def test_a_rare_difference_fails_a_strict_search_and_both_remedies_work(kind, verdict):
+def test_a_rare_difference_fails_a_search_and_both_remedies_work(kind, verdict):
     class Member(Node):
         cluster_sizes = (2,)
 
@@ -198,5 +197,5 @@ def test_a_rare_difference_fails_a_strict_search_and_both_remedies_work(kind, ve
     with warnings.catch_warnings(action="ignore"):
         report = fuzz(Scenario(protocol=Member, nodes=2), 150, jobs=1, shrink=False)
 
-    assert strict_result(report).verdict == verdict
+    assert report.verdict == verdict
     assert ("`_commands`" in str(report.warnings)) == (kind is Entry)

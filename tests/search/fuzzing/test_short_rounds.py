@@ -100,21 +100,12 @@ def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):
     assert events["later"] > events["first"]
 
 
-def test_a_short_search_has_both_advisory_sizes_in_every_round():
-    chunk = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(128))
+def test_the_other_sizes_get_a_run_at_once_and_then_a_fifth_of_the_seeds():
+    sizes = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(160)).flags["sizes"]
 
     for size in "45":
-        digits = chunk.flags["advisory runs"][f"node {size}"]
-        assert {at // 32 for at, digit in enumerate(digits) if digit == "1"} == {0, 1, 2, 3}
-
-
-def test_each_advisory_size_has_its_runs_in_one_of_four_rounds():
-    chunk = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(128, 256))
-
-    for size in "45":
-        digits = chunk.flags["advisory runs"][f"node {size}"]
-        (runs,) = Counter(at // 32 for at, digit in enumerate(digits) if digit == "1").values()
-        assert runs > 12
+        assert sizes[f"node {size}"].index("1") < 12
+        assert sizes[f"node {size}"].count("1") == 1 + 16
 
 
 def test_a_short_round_continues_from_a_new_mark_at_once():

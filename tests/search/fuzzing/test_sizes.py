@@ -3,6 +3,7 @@
 import json
 import shlex
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -10,7 +11,7 @@ import msgspec
 import pytest
 from shell import in_process
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, Scenario
 from paxos_des.search import fuzz
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
@@ -20,7 +21,7 @@ from paxos_des import Node
 
 class Member(Node):
     def on_request(self, request):
-        assert len(self.nodes) != 5 or self.random.random() < 0.9
+        assert len(self.nodes) != 5 or self.random.random() < 0.5
         self.reply(request)
 """
 FEW = {"requests": 3, "nemesis": "none"}
@@ -49,68 +50,43 @@ class Several(Node):
     cluster_sizes = (2, 4, 5)
 
 
-def test_a_violation_with_five_nodes_is_in_the_first_line_and_its_command_ends_with_it():
-    write()
-
-    code, printed, _ = in_process(*SEARCH, "--set", "requests=3")
-
-    assert code == 0
-    assert printed.splitlines()[0].endswith("ok with 3 nodes, but violated with 5 nodes")
-    five = json.loads(in_process(*SEARCH, "--set", "requests=3", "--json")[1])["five_nodes"]
-    words = shlex.split(five["command"])[1:]
-    again = json.loads(in_process(*words, "--no-shrink", "--jobs", "1", "--json")[1])
-    assert again["violated"] == 1
-    assert again["failures"][0]["first_seed"] == again["seeds"][1] - 1
-    assert again["failures"][0]["what"] == five["what"]
-
-
 @pytest.mark.parametrize(
-    ("safe", "ending"), [((3, 5), "4 nodes"), ((3,), "5 nodes and with 4 nodes")]
+    ("safe", "failing"), [((3, 5), "4 nodes"), ((3, 4), "5 nodes"), ((3,), "4 or 5 nodes")]
 )
-def test_a_violation_with_an_even_size_is_advisory_and_reproducible(safe, ending):
-    write(f"        assert len(self.nodes) in {safe}\n", FOR_THREE.replace("0.9", "1"))
-    search = *SEARCH, "--set", "requests=1", "--seeds", "10"
+def test_a_violation_with_another_size_fails_and_shows_the_declaration(safe, failing):
+    write(f"        assert len(self.nodes) in {safe}\n", FOR_THREE.replace("0.5", "1"))
+    search = *SEARCH, "--set", "requests=1", "--seeds", "11", "--no-shrink"
 
     code, printed, _ = in_process(*search)
 
-    assert code == 0
-    assert printed.splitlines()[0].endswith(f"ok with 3 nodes, but violated with {ending}")
-    found = json.loads(in_process(*search, "--json")[1])
-    five, four = found["advisory"]
-    assert five == found["five_nodes"]
-    assert (five["check"] is None) == (5 in safe)
-    assert "nodes=4" in four["command"]
-    assert in_process(*shlex.split(four["command"])[1:], "--no-shrink", "--jobs", "1")[0] == 1
+    assert code == 1
+    assert f"Only runs with {failing} failed" in " ".join(printed.split())
+    assert "cluster_sizes = (3,) in Member" in " ".join(printed.split())
+    (failure,) = json.loads(in_process(*search, "--json")[1])["failures"]
+    assert in_process(*shlex.split(failure["command"])[1:])[0] == 1
+
+
+def test_a_bug_of_every_size_is_not_blamed_on_a_size():
+    write("        assert False\n")
+
+    report = fuzz(protocol="mine.py", seeds=11, shrink=False, **FEW)
+
+    assert (report.violated, report.size_advice) == (11, None)
 
 
 @pytest.mark.parametrize(("sizes", "code"), [("(3,)", 0), ("3", 0), ("(3, 5)", 1)])
-def test_declared_sizes_end_the_further_runs_and_count(sizes, code):
+def test_declared_sizes_replace_the_default_ones(sizes, code):
     write(f"    cluster_sizes = {sizes}\n")
 
-    said = in_process(*SEARCH, "--no-shrink", "--max-failures", "1", "--json")
-
-    assert said[0] == code
-    assert json.loads(said[1])["five_nodes"] is None
+    assert in_process(*SEARCH, "--no-shrink", "--max-failures", "1")[0] == code
 
 
-def test_further_runs_change_no_schedule_and_take_a_small_share():
-    with_five, without = (
-        fuzz(protocol=Echo, seeds=60, **FEW, **more) for more in ({}, {"nodes": 3})
-    )
-
-    assert (with_five.behaviours, with_five.steps) == (without.behaviours, without.steps)
-    assert 0 < with_five.runs_with_five_nodes <= 60 / 6
-    five, four = with_five.advisory_runs[5], with_five.advisory_runs[4]
-    assert 0 < four <= 60 / 6
-    assert (
-        with_five.cluster
-        == f"3 nodes; 5 nodes in {five} advisory runs; 4 nodes in {four} advisory runs"
-    )
-    assert without.cluster == "3 nodes"
-
-
-def test_faults_of_the_user_are_not_tried_with_five_nodes():
-    assert fuzz(protocol=Echo, seeds=20, failed_nodes=2, **FEW).cluster == "3 nodes"
+@pytest.mark.parametrize(
+    ("keys", "cluster"),
+    [({}, "3, 4 or 5 nodes"), ({"failed_nodes": 1}, "3, 4 or 5 nodes"), ({"nodes": 3}, "3 nodes")],
+)
+def test_a_search_has_three_sizes_unless_the_user_sets_one(keys, cluster):
+    assert fuzz(protocol=Echo, seeds=11, **FEW, **keys).cluster == cluster
 
 
 @pytest.mark.parametrize(
@@ -137,13 +113,14 @@ def test_the_command_of_a_bug_repeats_it_with_the_declared_size():
 
 def test_the_result_does_not_depend_on_where_a_search_was_continued():
     write()
-    whole = fuzz(protocol="mine.py", seeds=40, **FEW)
-    fuzz(protocol="mine.py", seeds=11, folder="out", **FEW)
+    search = partial(fuzz, protocol="mine.py", shrink=False, **FEW)
+    whole = search(seeds=40)
+    search(seeds=10, folder="out")
 
-    continued = fuzz(protocol="mine.py", seeds=40, folder="out", **FEW)
+    continued = search(seeds=40, folder="out")
 
-    assert whole.with_five_nodes is not None
-    assert (continued.with_five_nodes, continued.cluster) == (whole.with_five_nodes, whole.cluster)
+    assert whole.size_advice is not None
+    assert (continued.size_advice, continued.sizes) == (whole.size_advice, whole.sizes)
 
 
 class Packet(NamedTuple):
@@ -198,24 +175,16 @@ def test_a_report_of_paxos_has_its_cluster_and_the_messages_that_were_never_sent
     assert "Accept" not in report.never_sent
 
 
-@pytest.mark.parametrize(
-    ("protocol", "key"), [(Alone, "nodes"), ({"head": Alone, "rest": Echo}, "nodes.head")]
-)
-def test_a_run_with_a_size_that_the_class_rules_out_names_the_key(protocol, key, recwarn):
-    scenario = Scenario(protocol=protocol, requests=1)
+@pytest.mark.parametrize(("sizes", "first"), [((5, 3), 5), ({5, 7}, 5), (range(2, 9), 2), (4, 4)])
+def test_a_scenario_has_the_first_declared_size_unless_the_user_sets_one(sizes, first):
+    kind = type("Sized", (Echo,), {"cluster_sizes": sizes, "__module__": __name__})
 
-    simulate(scenario)
-    assert str(recwarn.pop().message).endswith(f"(set {key}=1)")
-
-    simulate(scenario.replace(**{key: 1}))
-    simulate(scenario.replace(**{key: 3}))
-    fuzz(protocol=protocol, seeds=1, **FEW)
-    assert not recwarn
+    assert len(Scenario(protocol=kind).groups["node"]) == first
+    assert len(Scenario(protocol=Echo).replace(protocol=kind).groups["node"]) == first
+    assert len(Scenario(protocol=Echo, nodes=3).replace(protocol=kind).groups["node"]) == 3
 
 
-def test_a_sweep_warns_of_such_a_size_once():
-    write("    cluster_sizes = (5,)\n")
+def test_the_size_of_one_group_leaves_the_declared_size_of_another():
+    scenario = Scenario(protocol={"leader": Alone, "acceptor": Echo}, acceptors=5)
 
-    printed = in_process("sweep", "mine.py", "--replications", "3", "--jobs", "1")[1]
-
-    assert printed.count("(set nodes=5)") == 1
+    assert dict(scenario.nodes.groups) == {"leader": 1, "acceptor": 5}

@@ -51,7 +51,7 @@ def test_an_unfilled_gap_is_stuck_in_a_script_that_the_fix_passes(shape):
     for number in range(8):
         search.start_round()
         search.skip(32)
-        if (attempt := search.attempt(number)).stall:
+        if (attempt := search.attempt(number)).is_stuck:
             break
 
     assert simulate(attempt.scenario, seed=number).verdicts["liveness"] == "violated"
@@ -63,9 +63,10 @@ def test_an_unfilled_gap_is_stuck_in_a_script_that_the_fix_passes(shape):
 def test_a_stuck_search_guesses_no_cause_and_its_counterexample_shows_the_gap():
     scenario = scenario_of("queued", "skips")
     options = "--set=params.bug=skips", "--set=params.reports=true", "--seeds=40", "--jobs=1"
+    options += "-x", "--no-shrink"
 
     printed = in_process("fuzz", "--protocol", scenario.protocol, *options)[1]
-    arguments = shlex.split(re.search(r"paxos-des shrink (.*) --out", printed)[1])
+    arguments = shlex.split(re.search(r"paxos-des replay (.*)", printed)[1])
 
     assert "gap in the log" not in " ".join(printed.split())
     assert "nodes_needed" not in printed

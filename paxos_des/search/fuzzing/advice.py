@@ -1,0 +1,78 @@
+"""What a class can declare if a failure lies outside the assumptions of its protocol."""
+
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+
+from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.node.runtime.own_methods import ignores_requests
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.groups import DEFAULT_NODES, declared_sizes
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.strategies.lasting_share import without_faults
+
+_TAKES_NO_REQUESTS = (
+    "No process that clients contact receives a Request. To test the protocol without clients, "
+    "add --set requests=0."
+)
+_NEEDS_NO_FAULT = "The cluster stalls without any fault."
+_MEANT_TO_WAIT = (
+    "The cluster stalls only while a node stays down or cut off. If the protocol is meant to wait "
+    'for that node, say so in its class: nodes_needed = "all", or the number of nodes that it '
+    "needs."
+)
+
+
+def size_advice(scenario: Scenario, sizes: Mapping[str, Collection[int]]) -> str:
+    """Say that a protocol has failed only with these unusual `sizes`, by group."""
+    kinds = scenario.definition.kinds
+    failing = []
+    for group in sizes:
+        *smaller, largest = sorted(sizes[group])
+        failing.append(" or ".join([*map(str, smaller), pluralize(largest, group)]))
+    text = f"Only runs with {', or with '.join(failing)} failed."
+    if classes := [kinds[group].__name__ for group in sizes if not declared_sizes(kinds[group])]:
+        text += (
+            " If the protocol does not need to support that, declare "
+            f"cluster_sizes = ({DEFAULT_NODES},) in {' and '.join(classes)}."
+        )
+    return text
+
+
+@quiet_nodes()
+def stall_advice(failure: Failure) -> str | None:
+    """Say whether a custom protocol misses its deadline without any fault, or only because a fault
+    is permanent. Return None if it is neither.
+    """
+    scenario, kinds = failure.scenario, failure.scenario.definition.kinds
+    if not kinds or failure.check not in deadline_checks(scenario):
+        return None
+    asked = [kind for group, kind in kinds.items() if group in scenario.groups_asked]
+    if scenario.requests and asked and all(map(ignores_requests, asked)):
+        return _TAKES_NO_REQUESTS
+    # The watch keeps these runs from warning about the settings that they change.
+    with suppress(InputError, NotSimulatedError), SettingsWatch(scenario).watching():
+        operations = tuple(one for one in failure.schedule if one.key.kind == "operation")
+        if failure.simulate(without_faults(scenario), operations, record="nothing").first_violation:
+            return _NEEDS_NO_FAULT
+        if _ends_with_faults(failure):
+            return _MEANT_TO_WAIT
+    return None
+
+
+def _ends_with_faults(failure: Failure) -> bool:
+    """Return whether a stall ends if all faults are healed during it, and not by itself."""
+    deadline_us = failure.scenario.liveness_deadline_us
+    assert deadline_us is not None, failure.check
+    patient = failure.scenario.replace(
+        liveness_deadline_us=2 * deadline_us,
+        horizon_us=failure.scenario.horizon_us + 2 * deadline_us,
+    )
+    healed = patient.replace(faults=(*patient.faults, Fault(failure.time_us, "heal-all")))
+    left, after = (
+        failure.simulate(one, failure.schedule, record="nothing") for one in (patient, healed)
+    )
+    return left.first_violation is not None and after.first_violation is None
