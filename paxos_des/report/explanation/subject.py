@@ -6,8 +6,8 @@ from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from paxos_des.names import NODE_NAME, group_of
-from paxos_des.report.differences import ABSENT, Update
-from paxos_des.report.snapshots import parts_of, scalars_in
+from paxos_des.report.differences import Update
+from paxos_des.report.snapshots import ABSENT, parts_of, scalars_in
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry

@@ -105,7 +105,7 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
     try:
         run = failure.replay()
         check_size_of(run)
-        page, _ = _page_and_still(run, title_of(run), replay_as_found(failure, file), told)
+        page = page_of(run, None, replay_as_found(failure, file, is_shared=True), told)
         write_text(file.with_suffix(".html"), page)
     except (Exception, TimeIsUp) as error:  # noqa: BLE001 - see above
         raise_if_from_outside(error)

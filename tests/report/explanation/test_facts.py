@@ -10,9 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from paxos_des import Choice, Node, Scenario, simulate
-from paxos_des.report.differences import ABSENT, updates_between, value_at
+from paxos_des.report.differences import updates_between, value_at
 from paxos_des.report.explanation import watching
-from paxos_des.report.snapshots import snapshot_of
+from paxos_des.report.snapshots import ABSENT, snapshot_of
 from paxos_des.report.steps import node_states
 from paxos_des.report.value_text import describe_data
 
