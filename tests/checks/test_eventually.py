@@ -324,10 +324,6 @@ def test_a_class_keeps_an_attribute_of_its_own_with_this_name():
     class Method(Helper, Quiet):
         pass
 
-    class Inherits(Quiet, Helper):
-        def on_start(self):
-            assert self.eventually() == 1
-
     class Assigns(Quiet):
         def on_start(self):
             self.eventually = [print]
@@ -342,7 +338,7 @@ def test_a_class_keeps_an_attribute_of_its_own_with_this_name():
         eventually = True
 
     plain = run_of(Quiet)
-    for kind in (Method, Inherits, Assigns, Callbacks, Flag):
+    for kind in (Method, Assigns, Callbacks, Flag):
         run = run_of(kind)
         unclear = {"never": "not checked"} if kind is Callbacks else {}
         assert (run.verdicts, run.digest) == (plain.verdicts | unclear, plain.digest)

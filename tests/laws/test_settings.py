@@ -205,7 +205,7 @@ def test_a_setting_changes_the_run_or_gets_a_warning(observe, protocol):
     [
         {"leaders": 1, "elections": "highest-ballot", "heartbeat_interval": "1ms"},
         {"leaders": 1, "heartbeat_timeout": "1ms"},
-        {"failed_nodes": 1, "failed_at": "50s"},
+        {"failed_nodes": 1, "failed_for": "50s"},
         {"state_machine": "kv", "reads": "lease"},
         {"disk_faults": {"torn": 0.5}},
     ],
