@@ -198,10 +198,10 @@ def partial_file(path: Path) -> Path:
     return path.with_name(f".{path.name[-100:]}.{os.getpid()}.part")
 
 
-def remove_partial_files(folder: Path, mark: str = "") -> None:
+def remove_partial_files(folder: Path) -> None:
     """Delete what `replacing` has left in a folder when its process was killed."""
     for part in folder.glob(".*.part"):
-        found = re.fullmatch(rf".*{re.escape(mark)}.*\.(\d{{1,9}})\.part", part.name)
+        found = re.fullmatch(r".*\.(\d{1,9})\.part", part.name)
         if found and not _may_be_running(int(found[1])):
             with suppress(OSError):
                 part.unlink()
