@@ -121,7 +121,8 @@ def test_the_same_failure_of_edited_code_keeps_its_file_and_gets_a_new_page():
     (file,) = FOUND.glob("*.json")
     edit(file, "found", MADE_WITH, {"obvious_bugs.py": "#0"})
     before = contents()
-    file.with_suffix(".html").write_text("the old code")
+    page = file.with_suffix(".html")
+    page.write_bytes(page.read_bytes() + b"the old code")
 
     assert NAMING_TOOLS["explore"]()
 
