@@ -551,8 +551,8 @@ def test_a_run_is_unknown_for_a_reason_that_no_ok_run_has(preset):
 
 
 def test_a_wrong_key_in_a_warning_is_noticed(monkeypatch):
-    monkeypatch.setattr(idle_faults, "_ENDED_BEFORE", 'the run ended before (set horizon = "9s")')
-    command = Command(("run", "duel"), {"failed_nodes": 1, "failed_at": "900ms"})
+    monkeypatch.setattr(idle_faults, "_failed_key", lambda _: 'horizon = "9s"')
+    command = Command(("run", "duel"), {"failed_at": "900ms"})
 
     assert list(breaches_of_run(command))
 
