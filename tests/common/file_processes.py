@@ -24,7 +24,7 @@ import pytest
 
 VARIABLES = [
     f"{name}={os.environ[name]}"
-    for name in ("PYTHONHASHSEED", "START_METHOD", "FULL_SIZE", "COMPARE_SEED")
+    for name in ("PYTHONHASHSEED", "START_METHOD", "FULL_SIZE")
     if name in os.environ
 ]
 """The part of the environment that is needed to reproduce a failure."""

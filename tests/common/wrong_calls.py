@@ -1,7 +1,4 @@
-"""Calls of all methods of a node and its storage, with one argument that may be anything.
-
-The last release runs this file too: see `checkouts.call_in`.
-"""
+"""Calls of all methods of a node and its storage, with one argument that may be anything."""
 
 import threading
 from dataclasses import dataclass, field

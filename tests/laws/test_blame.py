@@ -2,14 +2,17 @@
 
 import gc
 import inspect
+import json
+import os
 import re
+import subprocess
 import sys
 from itertools import product
+from pathlib import Path
 from random import Random
 
 import pytest
 import wrong_calls
-from checkouts import SEED, call_in
 from planted import plant
 from sizes import sized
 from wrong_calls import CALLS, VALUES, outcome, run_of
@@ -32,7 +35,7 @@ FAULTS = (
 
 
 def drawn(items, count, name=""):
-    return Random(f"{SEED} {name}").sample(items, sized(ci=count, full=len(items)))  # noqa: S311
+    return Random(f"0 {name}").sample(items, sized(ci=count, full=len(items)))  # noqa: S311
 
 
 def test_the_calls_are_of_all_methods_that_take_arguments():
@@ -54,13 +57,22 @@ def test_an_argument_is_taken_or_refused_with_a_sentence(call):
             assert re.search(r": expected .*, got ", words), value
 
 
-def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch, tmp_path):
+def outcomes_in_new_process(cases):
+    code = "import json, wrong_calls as it; print(json.dumps(it.outcomes(json.loads(input()))))"
+    environment = {**os.environ, "PYTHONPATH": str(Path(wrong_calls.__file__).parent)}
+    printed = subprocess.check_output(
+        [sys.executable, "-c", code], input=json.dumps(cases), env=environment, text=True
+    )
+    return json.loads(printed.splitlines()[-1])
+
+
+def test_the_finding_does_not_depend_on_the_columns_of_the_code(monkeypatch):
     cases = [("node.set_timer('t', it)", "10**400"), *drawn([*product(CALLS, VALUES)], 150)]
-    usual = call_in(None, wrong_calls.__file__, "outcomes", cases, cwd=tmp_path)
+    usual = outcomes_in_new_process(cases)
     monkeypatch.setenv("PYTHONNODEBUGRANGES", "1")
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")  # later tests would lack their columns
 
-    assert call_in(None, wrong_calls.__file__, "outcomes", cases, cwd=tmp_path) == usual
+    assert outcomes_in_new_process(cases) == usual
 
 
 def functions_of_right_calls():

@@ -1,0 +1,212 @@
+"""After an upgrade, only a change to the user's code counts as a fix.
+
+In the projects `*-reach-*`, one line is marked `# the bug`. With the environment variable
+`UNREACHABLE_BUG`, no run gets to it, as if the upgrade had moved it out of the search's reach.
+"""
+
+import json
+import re
+import runpy
+import shlex
+import subprocess
+import sys
+from itertools import product
+from pathlib import Path
+
+import pytest
+from shell import in_process
+from sizes import combined
+from stored_projects import in_projects, project_names
+
+from paxos_des import Scenario
+from paxos_des.search import Failure, replay_failure
+from paxos_des.search.failures.tokens import token_of
+from paxos_des.search.fixes import verdict
+from paxos_des.testing import assert_fixed
+
+pytestmark = [
+    pytest.mark.unbudgeted("release"),
+    pytest.mark.usefixtures("project", "no_fresh_process"),
+    pytest.mark.filterwarnings("ignore::UserWarning"),
+]
+LAYOUTS = ("one-file", "two-files", "package", "variant", "hosted")
+WITHOUT_HASHES = "66b47dc7"
+WITH_HASHES = ("a7d64a43", "92f9d0a2", "9f4b1259", "8d1b551b", "9c2dc33c")
+LATEST = "a7d64a43-reach-one-file"
+
+
+def reach_projects(*releases):
+    """Run a test for each release and layout; CI uses each of them once."""
+    in_ci, cases = combined(releases, LAYOUTS), []
+    for pair in product(releases, LAYOUTS):
+        marks = () if pair in in_ci else pytest.mark.quality
+        cases.append(pytest.param("-reach-".join(pair), marks=marks))
+    return in_projects(*cases)
+
+
+@pytest.fixture(autouse=True)
+def _short_searches(monkeypatch):
+    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", verdict.SIMILAR_EVENTS // 40)
+
+
+@pytest.fixture
+def _unreachable_bug(monkeypatch):
+    monkeypatch.setenv("UNREACHABLE_BUG", "1")
+
+
+def saved_file():
+    (file,) = Path("found").glob("*.json")
+    return str(file)
+
+
+def saved_token():
+    return Path("found/token.txt").read_text(encoding="utf-8").strip()
+
+
+def run_generated_test():
+    (file,) = Path("found").glob("test_*.py")
+    (test,) = (one for name, one in runpy.run_path(str(file)).items() if name.startswith("test_"))
+    test()
+
+
+def edit(file, old, new):
+    text = Path(file).read_text(encoding="utf-8")
+    assert old in text
+    Path(file).write_text(text.replace(old, new), encoding="utf-8")
+
+
+def fix_the_bug():
+    for file in Path().rglob("*.py"):
+        if line := re.search(".*# the bug\n", file.read_text(encoding="utf-8")):
+            edit(file, line[0], "")
+
+
+def stamp_rules():
+    file = Path(saved_file())
+    document = json.loads(file.read_bytes())
+    document["scenario"]["rules"] = Scenario.rules
+    file.write_text(json.dumps(document), encoding="utf-8")
+
+
+@reach_projects(*WITH_HASHES[:-1], WITHOUT_HASHES)
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_a_bug_that_is_out_of_reach_is_unknown_in_every_form():
+    code, printed, told = in_process("replay", saved_file())
+
+    assert (code, "another version" in printed) == (3, True), told
+    assert "another version" in replay_failure(saved_token()).reason
+    with pytest.raises(AssertionError, match="To search for the bug again"):
+        run_generated_test()
+
+
+@reach_projects(*WITH_HASHES[:-1], WITHOUT_HASHES)
+def test_the_printed_search_finds_the_bug_again(monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setenv("UNREACHABLE_BUG", "1")
+        printed = in_process("replay", saved_file())[1]
+    (command,) = re.findall("paxos-des (fuzz .*)", printed)
+    words = [*shlex.split(command), "--seeds", "0:20", "--no-shrink", "--jobs", "1"]
+
+    done = subprocess.run(
+        [sys.executable, "-m", "paxos_des", *words], capture_output=True, text=True, check=False
+    )
+
+    assert (done.returncode, "no-exceptions" in done.stdout) == (1, True), done.stderr
+
+
+@in_projects(LATEST)
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_a_copy_of_an_old_failure_stays_unknown():
+    failure = Failure.load(saved_file())
+    failure.save("again.json")
+
+    for copy in ("again.json", token_of(failure, 10_000), failure.original, failure.exactly()):
+        assert "another version" in replay_failure(copy).reason
+    with pytest.raises(AssertionError, match="another version"):
+        assert_fixed("found")
+
+
+@in_projects("9c2dc33c-reach-package")
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_other_line_ends_a_new_stamp_and_another_folder_are_no_fix(monkeypatch):
+    for file in Path().rglob("*.py"):
+        file.write_bytes(file.read_bytes().replace(b"\n", b"\r\n"))
+    stamp_rules()
+    file = Path(saved_file()).resolve()
+    monkeypatch.chdir("..")
+
+    code, printed, _ = in_process("replay", str(file), "--trust")
+
+    assert (code, "another version" in printed) == (3, True)
+
+
+@reach_projects(*WITH_HASHES)
+def test_a_regression_test_passes_after_the_fix():
+    fix_the_bug()
+
+    run_generated_test()
+    assert in_process("replay", saved_file())[0] == 0
+
+
+@in_projects(f"{WITHOUT_HASHES}-reach-two-files", f"{WITHOUT_HASHES}-reach-hosted")
+def test_a_file_without_hashes_passes_once_its_owner_confirms_the_fix():
+    fix_the_bug()
+    assert in_process("replay", saved_file())[0] == 3
+
+    stamp_rules()
+
+    run_generated_test()
+
+
+@in_projects(LATEST, f"{WITHOUT_HASHES}-reach-one-file")
+def test_a_token_passes_once_its_owner_names_the_fixed_protocol():
+    fix_the_bug()
+
+    assert in_process("replay", saved_token())[0] == 3
+    assert in_process("replay", saved_token(), "--protocol", "store.py:Store")[0] == 0
+
+
+@in_projects("a7d64a43")
+def test_the_failure_of_a_mutant_passes_with_the_correct_protocol():
+    for saved in ("paxos/agreement-6815261ca4.json", Path("paxos/token.txt").read_text().strip()):
+        assert in_process("replay", saved, "--protocol", "multi-paxos")[0] == 0
+
+
+@in_projects("a7d64a43")
+def test_the_failure_of_the_starter_passes_after_its_fix():
+    Path("forgetful.py").write_bytes(Path("multi.py").read_bytes())
+
+    assert replay_failure("starter/proposals-339a196805.json").verdict == "ok"
+
+
+FIXES = {
+    "ties": ("self.order[2]", "self.order[random.choice([0])]"),
+    "reads": ("self.order[2]", "self.order[0]"),
+    "stamps": ("value = self.name", "value, entry._hash = 0, self.name"),
+    "cache": ("entry.value = [][0]", "entry._hash = self.name"),
+    "chain": ("learned(10, self.name)", "learned(10, 'same')"),
+    "starts-run": ("1 / 0", "1"),
+    "unserved": ("learned(0, self.name)", "learned(0, 1)"),
+    "sticky": ("1 / 0", "1"),
+    "variant": ("self.storage.clear()", "random.random()"),
+}
+"""For the projects `*-bug-*`, whose protocols rely on rules that have been corrected."""
+
+
+@pytest.mark.sampled(every=4)
+@in_projects(*(name for name in project_names() if "-bug-" in name))
+def test_a_bug_recurs_after_a_comment_and_passes_after_its_fix(project):
+    edit("p.py", "import random\n", "# A comment\nimport random\n")
+    assert replay_failure("failure.json").verdict == "violated"
+
+    edit("p.py", *FIXES[project.partition("-bug-")[2]])
+
+    assert replay_failure("failure.json").verdict == "ok"
+
+
+@in_projects("72a71c61-edits", "8d1b551b-edits")
+def test_an_edit_that_hides_a_bug_from_an_old_rule_is_no_fix():
+    edit("mine.py", "pass", "self.storage['format'] = 1")
+
+    for file in ("cleared.json", "groups.json"):
+        assert replay_failure(file).verdict == "violated"
