@@ -71,10 +71,10 @@ def run_with(kind, attribute, nest, value=lambda _: 1):
 
 @pytest.mark.parametrize("nest", NESTINGS)
 @pytest.mark.parametrize("kind", [Entry, Frozen, Inherits])
-def test_other_attributes_change_neither_the_verdict_nor_the_digest(kind, nest):
+def test_other_attributes_make_the_verdict_unknown_but_leave_the_digest(kind, nest):
     (private, told), (public, said) = (run_with(kind, name, nest) for name in ("_hash", "seen"))
 
-    assert (private.verdict, public.verdict) == ("ok", "ok")
+    assert (private.verdict, public.verdict) == ("unknown", "unknown")
     assert told == [said[0].replace("seen", "_hash")]
     assert private.digest == public.digest
     assert len(said) == 1

@@ -230,7 +230,7 @@ def test_following_the_warning_about_a_small_scope_finds_the_bug(proposer, lack)
     )
 
     with pytest.warns(UserWarning, match=f"no two {lack} .* try --timeouts 2"):
-        assert explore(buggy, timeouts=1).verdict == "ok"
+        assert explore(buggy, timeouts=1).verdict == "unknown"
     with warnings.catch_warnings(action="error"):
         assert explore(buggy, timeouts=2).verdict == "violated"
         assert explore(correct, timeouts=2).verdict == "ok"
