@@ -90,7 +90,7 @@ def test_a_schedule_that_was_given_is_shown_as_it_is() -> None:
 
 
 def test_histories_agree_if_a_leader_has_learned_less() -> None:
-    found = (simulate(Scenario.named("lossy"), seed=seed) for seed in range(50))
+    found = (simulate("lossy", horizon="300ms", seed=seed) for seed in range(50))
     run = next(run for run in found if any(None in one for one in run.leader_histories.values()))
 
     assert_histories_agree(run)

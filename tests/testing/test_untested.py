@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import run_state_machine_as_test
 from shell import in_process
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, NotSimulatedError, Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.testing import (
@@ -23,7 +23,7 @@ from paxos_des.testing import (
 pytestmark = [
     pytest.mark.interpreter,
     pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning"),
-    pytest.mark.usefixtures("no_fresh_process"),
+    pytest.mark.usefixtures("no_fresh_process", "nothing_waived"),
 ]
 
 DUEL = Scenario.named("duel")
@@ -49,9 +49,9 @@ STUCK = Scenario(
 UNBOUNDED = STUCK.replace(nemesis={"kinds": ["pause"], "bounded": "no", "until": "100ms"})
 
 
-def check(scenario, test, count=5):
+def check(scenario, test, count=5, **options):
     @settings(max_examples=count, phases=[Phase.generate])
-    @given(runs(scenario))
+    @given(runs(scenario, **options))
     def inner(run):
         test(run)
 
@@ -91,28 +91,42 @@ def test_a_test_may_expect_an_exception():
         with pytest.raises(SafetyViolation):
             assert_safe(run)
 
-    with pytest.warns(UntestedWarning, match="nothing was learned"):
-        check(Scenario(protocol=Raising, requests=1), expects)
+    check(Scenario(protocol=Raising, requests=1), expects)
 
 
 @pytest.mark.parametrize(
     ("scenario", "test", "sentence"),
     [
-        (SILENT, compare, "nothing was learned in any run"),
-        (SILENT, assert_safe, "nothing was learned in any run"),
-        (Scenario(protocol=Stuck, requests=1), assert_histories_agree, "nothing was learned"),
+        (SILENT, compare, "nothing is learned"),
+        (SILENT, assert_safe, "nothing is learned"),
+        (Scenario(protocol=Stuck, requests=1), assert_histories_agree, "no histories were"),
         (UNUSED, assert_safe, 'never used: it needs phase1 = "stable"'),
-        (UNBOUNDED, assert_safe, "liveness was not checked in any run"),
-        (STUCK, assert_safe, "the test passes, but liveness is violated in 5 runs"),
-        (BROKEN, id, "the test passes, but promises is violated"),
-        (STUCK, assert_safe, 'assert that run.verdict != "violated"'),
     ],
 )
-def test_a_test_that_passes_warns_once(scenario, test, sentence):
-    with pytest.warns(UntestedWarning) as said:
+def test_a_test_that_checks_nothing_fails_with_one_reason(scenario, test, sentence):
+    with pytest.warns(UntestedWarning), pytest.raises(NotSimulatedError) as found:
         check(scenario, test)
 
-    assert sum(sentence in str(one.message) for one in said) == 1
+    assert str(found.value).count(sentence) == 1
+
+
+def test_a_missed_deadline_fails_a_test_that_does_not_look_at_it():
+    with pytest.raises(SafetyViolation, match="liveness is violated"):
+        check(STUCK, assert_safe)
+
+
+def test_a_test_warns_once_if_its_deadline_never_applies():
+    with pytest.warns(UntestedWarning) as said:
+        check(UNBOUNDED, lambda run: run.client_history)
+
+    assert sum("liveness was not checked in any run" in str(one.message) for one in said) == 1
+
+
+def test_a_test_warns_once_of_a_classic_rule():
+    with pytest.warns(UntestedWarning) as said:
+        check(BROKEN, id, checks=["promises"])
+
+    assert sum("the test passes, but promises is violated" in str(one.message) for one in said) == 1
 
 
 def test_there_is_no_warning_if_some_runs_test_it(recwarn):
@@ -122,11 +136,11 @@ def test_there_is_no_warning_if_some_runs_test_it(recwarn):
     assert not [one for one in recwarn if one.category is UntestedWarning]
 
 
-def test_a_state_machine_in_which_nothing_is_learned_warns():
+def test_a_state_machine_in_which_nothing_is_learned_fails():
     class Idle(ClusterMachine):
         scenario = ClusterMachine.scenario.replace(failed_acceptors=3, clients=0)
 
-    with pytest.warns(UntestedWarning, match="nothing was learned"):
+    with pytest.warns(UntestedWarning), pytest.raises(NotSimulatedError, match="nothing is"):
         run_state_machine_as_test(Idle, settings=settings(max_examples=2, stateful_step_count=2))
 
 

@@ -214,10 +214,10 @@ def test_a_mixin_behind_the_built_in_role_is_named(recwarn):
     assert subjects(recwarn, " never ran") == ["Raises.on_message"]
 
 
-def test_a_selected_check_that_judges_nothing_is_named(recwarn):
-    check(runs(DUEL, checks=["linearizability"]), assert_safe)
-
-    assert subjects(recwarn, " was not decided in any run") == ["linearizability"]
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+def test_a_selected_check_that_judges_nothing_fails_the_test():
+    with pytest.raises(NotSimulatedError, match="linearizability was not decided in any run"):
+        check(runs(DUEL, checks=["linearizability"]), assert_safe)
 
 
 class ChangesHistory(Leader):

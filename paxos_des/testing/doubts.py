@@ -1,0 +1,93 @@
+"""Fails a test whose runs violate nothing, but show that the user's code or check did not run."""
+
+from collections.abc import Callable, Iterator
+
+from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.guard.breakpoints import skipping_breakpoints
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.errors import NotSimulatedError
+from paxos_des.support.diagnostic_kinds import ANY, KINDS
+from paxos_des.support.diagnostics import Diagnostic, Policy, decide, reporting, warn
+from paxos_des.testing.engine import untimed
+
+_GROWTH = 4
+"""A run is repeated if it is this many times longer than the last one that was, because it may
+reach more code. A test then repeats only two or three of its runs."""
+_CONTROL_SEEDS = 3
+"""Faults can make one run inconclusive, but hardly this many further ones."""
+
+
+class Repeater:
+    """Repeats a few passing runs, to find state that outlives a run."""
+
+    def __init__(self) -> None:
+        self._repeated_events: dict[str, int] = {}  # by protocol
+
+    def is_due(self, protocol: str, events: int) -> bool:
+        return events > _GROWTH * self._repeated_events.get(protocol, 0)
+
+    def hidden_state(self, run: Run) -> Iterator[Diagnostic]:
+        protocol, events = run.scenario.protocol, run.stats.events
+        may_repeat = run.scenario.has_user_code and run.extend is None and not run._violations
+        if not (may_repeat and self.is_due(protocol, events)):
+            return
+        digest = _rerun(run, run.seed).digest
+        # The test may have undone a patch since the run, so two new runs decide.
+        if digest != run.digest and digest != _rerun(run, run.seed).digest:
+            text = (
+                "a run differs when it is repeated: the protocol keeps state in a module or a "
+                "class, which all nodes share and which survives crashes (keep it in the node)"
+            )
+            yield Diagnostic("hidden-state", protocol, text)
+        elif shared := list(run._hidden_state()):
+            yield from shared
+        else:
+            self._repeated_events[protocol] = events
+
+
+_SINGLE_RUNS = Repeater()
+
+
+@untimed()
+@quiet_nodes()
+@skipping_breakpoints()
+def _rerun(run: Run, seed: int | None) -> Run:
+    schedule = run.overrides if run.overrides or seed is None else None
+    with reporting(is_silent=True):
+        return simulate(
+            run.scenario, seed=seed, schedule=schedule, checks=run.checks, ignore=run._ignored
+        )
+
+
+def refuse_unknown(reason: str | None) -> None:
+    __tracebackhide__ = True
+    if reason is not None:
+        message = f"the verdict is unknown: {reason}"
+        raise NotSimulatedError(message)
+
+
+def refuse_doubts(run: Run, *further: Diagnostic) -> None:
+    """Fail an assertion outside of Hypothesis, where no other examples add to the evidence."""
+    __tracebackhide__ = True
+    certain = [one for one in run.diagnostics if KINDS[one.kind].runs == ANY]
+    with reporting(Policy(run._ignored)) as reporter:
+        warn(*certain, *further, *_SINGLE_RUNS.hidden_state(run), quiet=KINDS)
+    refuse_unknown(decide("ok", reporter.diagnostics).reason)
+    if holds_with_other_seeds(run, _is_inconclusive):
+        refuse_unknown(run.reason)
+
+
+def holds_with_other_seeds(run: Run, symptom: Callable[[Run], bool]) -> bool:
+    """Return whether the user's code has a symptom that neither chance nor a script explains."""
+    is_scripted = run.overrides or run.extend or run.scenario.has_outages
+    if run.seed is None or is_scripted or not run.scenario.has_user_code:
+        return False
+    seeds = range(run.seed + 1, run.seed + 1 + _CONTROL_SEEDS)
+    return symptom(run) and all(symptom(_rerun(run, seed)) for seed in seeds)
+
+
+def _is_inconclusive(run: Run) -> bool:
+    """Return whether the verdict is "unknown", and not only because of a deadline."""
+    is_about_deadline = run.reasons and run.reasons.keys() <= set(deadline_checks(run.scenario))
+    return run.verdict == "unknown" and not is_about_deadline
