@@ -4,6 +4,7 @@ A tool works in the current directory, saves below `found`, and returns whether 
 """
 
 from contextlib import suppress
+from importlib.resources import files
 from pathlib import Path
 
 import pytest
@@ -19,6 +20,9 @@ from paxos_des.sweep import sweep
 from paxos_des.testing import ClusterMachine, SafetyViolation, assert_safe, runs
 
 FOUND = Path("found")
+PAGE_START = (
+    (files("paxos_des.report.page") / "page.html").read_text("utf-8").partition("<title>")[0]
+)
 NAME = "obvious_bugs:Selfish"
 SCENARIO = Scenario(protocol=Selfish, nodes=2, requests=0, horizon="50ms")
 
@@ -28,7 +32,7 @@ def quick_tools(tmp_path, monkeypatch, no_fresh_process):  # noqa: ARG001 - a fi
     """Run the tools in an empty directory, without shrinking, and with placeholders for pages."""
 
     def save_page(failure, file, _told=None):
-        return bool(file.with_suffix(".html").write_text(failure.digest))
+        return bool(file.with_suffix(".html").write_text(PAGE_START + failure.digest))
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PAXOS_DES_FAILURES", str(FOUND))
