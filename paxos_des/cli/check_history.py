@@ -53,9 +53,6 @@ def check_history(
     elif found.order and svg is not None:
         focus = list(map(history.line, found.order)).index(causes[0].explains) if causes else 0
         chart = OrderChart(list(map(history.recorded, found.order)), focus)
-    if chart is not None and svg is not None:
-        with file_for(svg) as picture:
-            chart.save(picture)
     listed = found.order if order else ()
     if as_json:
         print_json(
@@ -82,6 +79,7 @@ def check_history(
                 "order_lines": list(map(history.line, listed)) or None,
             }
         )
+        save_chart(chart, svg)
         return EXIT_CODES[result.verdict]
     print_text(f"{file}: history of {_NOUNS.get(name, name)}: {result.verdict}", "")
     first = value_key(history.semantics.initial).decode()
@@ -104,11 +102,18 @@ def check_history(
     return EXIT_CODES[result.verdict]
 
 
+def save_chart(chart: OperationsChart | None, svg: Path | None) -> None:
+    if chart is not None and svg is not None:
+        with file_for(svg) as picture:
+            chart.save(picture)
+
+
 def print_chart(chart: OperationsChart | None, svg: Path | None) -> None:
-    """Print the chart of a violation of linearizability, and whether a chart was saved."""
+    """Print the chart of a violation of linearizability, and save a chart if a file is named."""
     if chart is not None and not isinstance(chart, OrderChart):
         print_text("")
         print_diagram("".join(f"{line}\n" for line in chart.lines()))
+    save_chart(chart, svg)
     if svg is not None and chart is None:
         name = "The SVG" if is_standard_output(svg) else svg
         print_text("", f"{name} was not written: there is no chart.")

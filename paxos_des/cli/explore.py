@@ -1,6 +1,5 @@
 """`paxos-des explore`: try every schedule of a small scope."""
 
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -15,8 +14,10 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.diagnostics import print_strict, strict_key
 from paxos_des.cli.files import page_beside, save_with_test, scenario_of
+from paxos_des.cli.outputs import saving
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.search.exploring import explore as search
+from paxos_des.search.failures import Failure
 from paxos_des.search.failures.free_files import save_in_free_file
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.shrinking.shrink import shrink, signature
@@ -56,32 +57,39 @@ def explore(
     is_set = any(one.partition("=")[0].strip() == "requests" for one in settings)
     requests = wanted.requests if is_set else None
     found = search(wanted, requests=requests, on_progress=_StateCount().show, **limits)
-    file = None
-    if out is not None and found.failure is not None:
-        out.mkdir(parents=True, exist_ok=True)
-        failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
-        file = save_in_free_file(failure, out / f"{signature(failure)}.json", save_with_test)
     judged = current_reporter().judge(found.verdict)
+    file: Path | None = None
+    failure: Failure | None = None
+
+    def save(folder: Path) -> None:
+        nonlocal file, failure
+        assert found.failure is not None
+        folder.mkdir(parents=True, exist_ok=True)
+        failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
+        file = save_in_free_file(failure, folder / f"{signature(failure)}.json", save_with_test)
+
+    with saving({save: None if found.failure is None else out}, as_json=as_json):
+        if as_json:
+            names = "verdict", "reason", "complete", "states", "steps"
+            document = {name: getattr(found, name) for name in names}
+            document |= {"scope": str(found.scope), "not_covered": found.scope.not_covered}
+            print_json(document | {"failure": file and str(file)} | strict_key(judged))
+        else:
+            extent = "complete" if found.complete else "not complete"
+            print_table(
+                [
+                    (found.verdict, found.reason),
+                    ("scope", str(found.scope)),
+                    ("states", f"{found.states:,}, {extent}"),
+                    ("not covered", "; ".join(found.scope.not_covered)),
+                    *((f"event {number}", step) for number, step in enumerate(found.steps, 1)),
+                ]
+            )
+    page = page_beside(failure, file) if failure and file else None
     if as_json:
-        if file is not None:
-            page_beside(failure, file)
-        names = "verdict", "reason", "complete", "states", "steps"
-        document = {name: getattr(found, name) for name in names}
-        document |= {"scope": str(found.scope), "not_covered": found.scope.not_covered}
-        print_json(document | {"failure": file and str(file)} | strict_key(judged))
         return EXIT_CODES[judged.verdict]
-    print_table(
-        [
-            (found.verdict, found.reason),
-            ("scope", str(found.scope)),
-            ("states", f"{found.states:,}, {'complete' if found.complete else 'not complete'}"),
-            ("not covered", "; ".join(found.scope.not_covered)),
-            *((f"event {number}", step) for number, step in enumerate(found.steps, 1)),
-        ]
-    )
-    if file is not None:
-        sys.stdout.flush()
-        if page := page_beside(failure, file):
+    if failure and file:
+        if page:
             print_text(f"To see how it happens, open {page} in a browser.")
         print_command("To replay it", replay_as_found(failure, file))
     elif found.failure is not None:

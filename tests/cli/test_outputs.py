@@ -163,9 +163,12 @@ def test_outputs_may_share_a_device():
         (f"{FAILING} --save /dev/full --trace kept --json", '"saved": null', "kept"),
         (f"{SWEEP} --csv /dev/full --out .", "availability", "table.parquet"),
         (f"replay {BUG} --trace /dev/full", "violated", "."),
+        ("check history.edn --svg /dev/full", "linearizability", "."),
     ],
 )
 def test_a_full_disk_does_not_cost_the_result(command, result, other, capsys):
+    events = (f"{{:process 0, :type :{kind}, :f :write, :value 1}}\n" for kind in ("invoke", "ok"))
+    Path("history.edn").write_text("".join(events))
     assert main(command.split()) == 2
     printed = capsys.readouterr()
     assert result in printed.out
