@@ -97,7 +97,7 @@ KINDS: Mapping[str, Kind] = {
         "Call `self.learned`.", ALL, "unknown",
     ),
     "no-response": Kind(
-        "Clients send requests, but none is answered.", "Call `self.reply`.", ALL, "unknown",
+        "Clients send requests, but no node replies.", "Call `self.reply`.", ALL, "unknown",
         _NO_RESPONSES,
     ),
     "idle-setting": Kind(
@@ -132,7 +132,7 @@ KINDS: Mapping[str, Kind] = {
         skipped_by=dict.fromkeys(("run", "fuzz", "hypothesis", "explore"), "they measure nothing"),
     ),
     "input-assumption": Kind(
-        "A delay file has no unit, or a built-in scenario is adjusted to fit your keys.",
+        "A delay file has lost pings, or a built-in scenario is adjusted to fit your keys.",
         "Set the value explicitly.", category=InputWarning,
     ),
     "usage": Kind(

@@ -8,16 +8,15 @@ gets its verdict from `decide`.
 import sys
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from operator import attrgetter
 from traceback import walk_stack
 from typing import Any, Literal, NamedTuple, cast
 
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.names import did_you_mean, is_of_package
-from paxos_des.support.diagnostic_kinds import ANY, KINDS, QUIET_KINDS, UntestedWarning
+from paxos_des.support.diagnostic_kinds import ANY, KINDS, QUIET_KINDS
 from paxos_des.support.nested_calls import call_variable, in_call, is_nested
 
 _Verdict = Literal["ok", "violated", "unknown", "not checked"]
@@ -119,17 +118,12 @@ class Policy(NamedTuple):
             fatal |= {name for name, kind in KINDS.items() if kind.level != "advice"}
         return cls(frozenset(ignored), frozenset(fatal - ignored - {"all"}), strict)
 
-    def judge(
-        self,
-        verdict: _Verdict,
-        diagnostics: Collection[Diagnostic],
-        reason_for: Callable[[Diagnostic], str] = attrgetter("kind"),
-    ) -> StrictResult:
+    def judge(self, verdict: _Verdict, diagnostics: Collection[Diagnostic]) -> StrictResult:
         """Return the verdict of `decide`, or "unknown" if some advice is an error."""
         errors = [one for one in diagnostics if one.kind in self.fatal]
         if verdict == "violated" or not errors:
             return StrictResult(decide(verdict, diagnostics).verdict, [])
-        return StrictResult("unknown", list(dict.fromkeys(map(reason_for, errors))))
+        return StrictResult("unknown", list(dict.fromkeys(one.kind for one in errors)))
 
     def over(self, base: "Policy") -> "Policy":
         ignored, fatal = (base.ignored - self.fatal), (base.fatal - self.ignored)
@@ -175,15 +169,13 @@ class Reporter:
     def judge(self, verdict: _Verdict) -> StrictResult:
         return self.policy.judge(verdict, self.diagnostics)
 
-    def raise_errors(
-        self, result: object = None, verdict: _Verdict = "ok", reasons: Iterable[str] = ()
-    ) -> None:
-        """Raise the fatal diagnostics and any further `reasons` as one warning. A result with a
-        violation matters more, so its caller gets it instead.
+    def raise_errors(self, result: object = None, verdict: _Verdict = "ok") -> None:
+        """Raise the fatal diagnostics as one warning. A result with a violation matters more, so
+        its caller gets it instead.
         """
         errors = [one for one in self.diagnostics if one.kind in self.policy.fatal]
-        if (texts := [*map(str, errors), *reasons]) and verdict != "violated":
-            warning = _warning("; ".join(texts), errors[0] if errors else None)
+        if errors and verdict != "violated":
+            warning = _warning("; ".join(map(str, errors)), errors[0])
             warning.result = result
             raise warning
 
@@ -230,8 +222,8 @@ def warn(
     reporter.raise_errors()  # inside a tool, no kind is fatal for this reporter
 
 
-def _warning(text: str, of: Diagnostic | None, category: type[Warning] | None = None) -> Any:  # noqa: ANN401 - it gets attributes
-    warning: Any = (category or (KINDS[of.kind].category if of else UntestedWarning))(text)
+def _warning(text: str, of: Diagnostic, category: type[Warning] | None = None) -> Any:  # noqa: ANN401 - it gets attributes
+    warning: Any = (category or KINDS[of.kind].category)(text)
     warning.diagnostic = of
     return warning
 

@@ -21,7 +21,8 @@ def results_of(function, packages=(), seed=0, **keys):
             results.append(await result if iscoroutine(result) else result)
 
     Host.packages = tuple(packages)
-    run = simulate(scenario_of(Host, **keys), seed=seed)
+    # Looking for hidden state would repeat the run, and add to the results.
+    run = simulate(scenario_of(Host, **keys), seed=seed, ignore="hidden-state")
     found = results[:]
     require_simulated(run)
     assert run.first_violation is None, run.first_violation.message

@@ -125,7 +125,7 @@ def assert_all_answered(kind):
             found.append(result)
             super().reply(request, result)
 
-    run = simulate(scenario_of(Recording, nodes=2, **ASKING), seed=1)
+    run = simulate(scenario_of(Recording, nodes=2, **ASKING), seed=1, ignore="hidden-state")
     assert (run.gap, run.first_violation, run.verdict) == (None, None, "ok")
     assert found == ["hello\n"] * 4
 

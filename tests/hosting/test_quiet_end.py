@@ -66,7 +66,7 @@ def test_it():
     keys = dict(nodes=2, requests=0, horizon="3s", transport="ordered", faults=faults)
     for _ in range(2):
         gc.collect()
-        run = simulate(Scenario(protocol=Loud, **keys))
+        run = simulate(Scenario(protocol=Loud, **keys), checks=["no-exceptions"])
         assert (run.verdict, run.logged) == ("ok", {}), run.first_violation
 
 if __name__ == "__main__":

@@ -151,7 +151,8 @@ def test_aiohttp_has_the_simulated_clock(monkeypatch, kind):
                     await self.port_at("node-0", wait=9)
                 found.append(round(self.now - start))
 
-    assert simulate(scenario_of(Client, nodes=3, horizon="8s")).first_violation is None
+    run = simulate(scenario_of(Client, nodes=3, horizon="8s"), ignore="hidden-state")
+    assert run.first_violation is None
     assert found == [True, True, True, True, 2]
 
 

@@ -55,7 +55,7 @@ TOOLS = {
 
 
 def planted(kind):
-    write("delays.csv", "latency_ms\n1\n2\n")
+    write("delays.csv", "rtt_ms\n1\ninf\n2\n")
     write("helper.py", "SIZE = 1")
     keys = MISTAKES[kind].write()
     if kind == "foreign-code":

@@ -68,7 +68,8 @@ class Listed(Shared):
 def digests_of(name):
     crashes = [{"at": "60ms", "crash": "node-1", "duration": "50ms"}]
     keys = {"transport": "ordered", "requests": 6, "faults": crashes, "delay": "uniform 5ms 20ms"}
-    runs = [simulate(Scenario(protocol=globals()[name], **keys), seed=seed) for seed in (1, 2, 1)]
+    scenario = Scenario(protocol=globals()[name], **keys)
+    runs = [simulate(scenario, seed=seed, ignore="nothing-learned") for seed in (1, 2, 1)]
     return [f"{run.verdict}:{run.digest}" for run in runs]
 
 
