@@ -2,10 +2,12 @@
 Keeps the cells of a CSV file from being taken for formulas.
 """
 
-import codecs
 import io
+import json
+import math
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from paxos_des.errors import InputError
@@ -18,12 +20,9 @@ NESTING_MAX = 100
 """Lists and tables in a file can be nested this deeply."""
 TOO_DEEP = f"nested too deeply (the limit is {NESTING_MAX} levels)"
 
-_MARKS = {
-    codecs.BOM_UTF32_LE: "utf-32",  # it begins like that of UTF-16
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
+_UNICODE = ["utf_8", "utf_16", "utf_32"]  # the last two only with a byte order mark
+_UTF_16_WITHOUT_MARK = ["utf_16_le", "utf_16_be"]
+_CODE_PAGES = ["cp1252", "latin_1"]  # the second accepts the five bytes that the first leaves out
 _NOT_TEXT = {
     b"PK\x03\x04": "a workbook or a ZIP archive: save it as CSV, or unpack it",
     b"\xd0\xcf\x11\xe0": "a workbook: save it as CSV",
@@ -33,10 +32,6 @@ _START = 256
 _PART_IN_UTF_16 = re.compile("\0[^\0]\0[^\0]\0")
 _FORMULA = re.compile(r"(?![+-](\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\Z)'*\s*[=+@-]", re.ASCII)
 """With apostrophes in front too, so that `text_of_cell` can tell whether one was added."""
-_WINDOWS_1252 = {
-    0xDC00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 256)
-}
-"""The character for each byte that `surrogateescape` has kept."""
 
 
 def warn_about_input(
@@ -56,15 +51,13 @@ def decode_text(
     case, and names that differ stay different.
     """
     got = next((name for start, name in _NOT_TEXT.items() if content.startswith(start)), None)
-    encoding, text = _encoding_of(content[:_START]), ""
+    text = ""
     try:
-        text = content.decode(encoding)
+        text = _decode(content, _CODE_PAGES if any_code_page else [])
     except UnicodeDecodeError as problem:
-        if any_code_page and encoding == "utf-8-sig":
-            text = content.decode(encoding, "surrogateescape").translate(_WINDOWS_1252)
-        elif got is None:
-            line = problem.object.count(b"\n", 0, problem.start) + 1
-            got = f"the byte {problem.object[problem.start]:#04x} in line {line}: save it as UTF-8"
+        line = problem.object.count(b"\n", 0, problem.start) + 1
+        byte = problem.object[problem.start]
+        got = got or f"the byte {byte:#04x} in line {line}: save it as UTF-8"
     if got is None and any_code_page and (found := _PART_IN_UTF_16.search(text)):
         line = text.count("\n", 0, found.start()) + 1
         got = f"null bytes in line {line}: the file is binary, or has several encodings"
@@ -81,7 +74,7 @@ def stream_lines(path: Path, length_max: int) -> Iterator[bytes]:
     Raises an OSError, or a ValueError for damaged UTF-16.
     """
     with path.open("rb") as file:
-        encoding = _encoding_of(file.peek(_START)[:_START])
+        encoding = json.detect_encoding(file.peek())
         with io.TextIOWrapper(file, encoding, "surrogateescape") as text:
             while line := text.readline(length_max):
                 yield line.encode(errors="surrogateescape")
@@ -111,12 +104,17 @@ def text_of_cell(cell: str) -> str:
     return cell[1:] if cell.startswith("'") and _FORMULA.match(cell, 1) else cell
 
 
-def _encoding_of(start: bytes) -> str:
-    for mark, encoding in _MARKS.items():
-        if start.startswith(mark):
-            return encoding
-    # Without a mark: in UTF-16, one of the two bytes of each ASCII character is zero.
-    even, odd = start[::2].count(0), start[1::2].count(0)
-    if abs(even - odd) > max(1, len(start) // 8):
-        return "utf-16-le" if odd > even else "utf-16-be"
-    return "utf-8-sig"
+def _decode(content: bytes, code_pages: list[str]) -> str:
+    """Decode a file. The detector can err on short input, so it never sees plain UTF-8, and it
+    considers UTF-16 only for a file with a byte order mark or null bytes.
+    """
+    is_wide = b"\0" in content[:_START]
+    if not is_wide:
+        with suppress(UnicodeDecodeError):
+            return content.decode()
+    from charset_normalizer import from_bytes  # noqa: PLC0415 - few files need it
+
+    allowed = _UNICODE + (_UTF_16_WITHOUT_MARK if is_wide else code_pages)
+    # Tables are mostly digits and punctuation, which the default threshold rejects as noise.
+    match = from_bytes(content, cp_isolation=allowed, threshold=math.inf).best()
+    return content.decode() if match is None else str(match)

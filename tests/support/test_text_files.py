@@ -4,12 +4,15 @@ import subprocess
 import sys
 
 import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
 from parser_fuzzing import PARSERS, is_accepted
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario, simulate
+from paxos_des.errors import InputError
 from paxos_des.paxos.mutants.mutant import saved_schedule
-from paxos_des.support.text import csv_cell, text_of_cell
+from paxos_des.support.text import csv_cell, decode_text, text_of_cell
 
 
 @pytest.mark.parametrize("command", ["run", "check", "replay"])
@@ -33,6 +36,29 @@ def test_scenarios_traces_and_failures_are_read_however_they_were_saved(command,
         results.add((code, out.split('"digest"')[1][:20]))
 
     assert len(results) == 1
+
+
+@given(st.text(st.characters(codec="utf-8", exclude_characters="\0\r\x1a\ufeff")), st.booleans())
+@example("é", True)
+@example("Ã¶", True)
+@example("# coding: cp1252\nµ", True)
+def test_valid_utf_8_is_never_misread(text, any_code_page):
+    for encoding in ("utf-8", "utf-8-sig"):
+        content = text.encode(encoding)
+
+        assert decode_text(content, "", InputError, any_code_page=any_code_page) == text
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("line", ["Köln,Oslo,20\n", "12\xa0ms\n", "€;Œ;\u2013\n", '{"a":"é"}'])
+def test_short_and_repetitive_files_are_read_in_the_encodings_of_windows(line, encoding):
+    for text in (line, line + "\n", line * 400):
+        assert decode_text(text.encode(encoding), "", InputError, any_code_page=True) == text
+
+
+def test_a_file_that_must_be_unicode_is_refused_with_the_line_of_the_wrong_byte():
+    with pytest.raises(InputError, match="0xf6 in line 2"):
+        decode_text('a = 1\nname = "Köln"\n'.encode("cp1252"), "", InputError)
 
 
 @pytest.mark.parametrize("text", ["a = " + "[" * 101 + "]" * 101, "a" + ".a" * 200 + " = 1"])
