@@ -13,9 +13,10 @@ from pathlib import Path
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.bench.measure import cpu_s_of
 from paxos_des.checks import read_history
+from paxos_des.scenario.delay_syntax import parse_delay
 from paxos_des.scenario.latency_matrix import latency_matrix
 from paxos_des.scenario.measured.matrix_file import CITIES_MAX
-from paxos_des.scenario.measured.sample_file import read_samples
+from paxos_des.sim.delays import Empirical
 
 FACTOR, RATIO_MAX, BYTES_MAX = 10, 12, 2 * 10**9
 
@@ -41,7 +42,9 @@ def count_events(path: Path) -> int:
 
 
 def count_samples(path: Path) -> int:
-    return len(read_samples(path, None))
+    delay = parse_delay({"kind": "samples", "file": str(path)}, "")
+    assert isinstance(delay, Empirical)
+    return len(delay.delays_us)
 
 
 OWN = '{"client":"client-%d","type":"%s","operation":["put","x",%d]},'

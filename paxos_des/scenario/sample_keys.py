@@ -1,5 +1,6 @@
 """The keys of a delay with `kind = "samples"`: a file of measured times, and how to read it."""
 
+from collections.abc import Collection
 from typing import Literal
 
 import msgspec
@@ -52,14 +53,27 @@ class SampleKeys(msgspec.Struct, forbid_unknown_fields=True, frozen=True):
         at = _index(header, name if has_kind else self.weights, f"{where}, weights")
         if at == self.column_in(header, where) or not header[1:]:
             parse.reject(f"{where}, weights", self.weights, "a column other than the time column")
-        return at, kind.replace("count", "frequency") if has_kind else None
+        return at, kind.replace("frequency", "count") if has_kind else None
 
     def need_columns(self) -> bool:
         """Whether they name a column that a list without a heading lacks."""
         return self.column not in (None, 1) or self.weights not in (None, "none")
 
-    def are_round_trips(self, *, by_default: bool) -> bool:
-        return self.measured == "round-trip" if self.measured else by_default
+    def ways(self, named: Collection[str], subject: str, *, lacks_unit: bool = False) -> int:
+        """Return 2 if the times are round trips, and 1 if they are one-way delays.
+
+        `named` holds the directions that the file names. Unless `measured` or the file gives
+        exactly one, refuse the file. A missing unit is reported in the same sentence.
+        """
+        directions = [self.measured] if self.measured else named
+        missing = {"unit": '`unit` to "ns", "us", "ms" or "s"'} if lacks_unit else {}
+        if len(directions) != 1:
+            missing["direction"] = '`measured` to "round-trip" or "one-way"'
+        if missing:
+            advice = ", and ".join(missing.values())
+            message = f"{subject} have no clear {' or '.join(missing)}: set {advice}"
+            raise ScenarioError(message)
+        return 2 if "round-trip" in directions else 1
 
     def refuse(self, where: str, content: str, *names: str) -> None:
         """Refuse those of some keys that are set, because they cannot apply to this content."""
@@ -67,6 +81,12 @@ class SampleKeys(msgspec.Struct, forbid_unknown_fields=True, frozen=True):
             if getattr(self, name) is not None:
                 allowed = f"a list or a table for `{name}`: omit that key"
                 raise ScenarioError(mismatch(where, allowed, content))
+
+
+def list_columns(header: list[str]) -> str:
+    """Return the headings of a table for a message, with a number in place of an empty one."""
+    shown = enumerate(header[:_HEADINGS_SHOWN], 1)
+    return ", ".join(short_repr(heading or number) for number, heading in shown)
 
 
 def _named(header: list[str], name: str | int) -> list[int]:
@@ -77,8 +97,7 @@ def _named(header: list[str], name: str | int) -> list[int]:
 def _index(header: list[str], name: str | int, where: str) -> int:
     found = _named(header, name) or [at for at in range(len(header)) if str(at + 1) == str(name)]
     if len(found) != 1:
-        listed = ", ".join(map(short_repr, header[:_HEADINGS_SHOWN]))
-        allowed = f"one of the columns {listed}, or its" if any(header) else "a"
+        allowed = f"one of the columns {list_columns(header)}, or its" if any(header) else "a"
         hint = "" if found else did_you_mean(str(name), header)
         parse.reject(where, name, f"{allowed} number from 1 to {len(header)}", hint)
     return found[0]

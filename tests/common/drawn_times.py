@@ -64,7 +64,10 @@ class Style:
         return f'"{cell}"' if is_open else cell
 
     def keys(self, weights, column=None):
-        return {"column": column or self.heading, "unit": self.unit, "weights": weights}
+        return {"column": column or self.heading, "weights": weights, **self.scale()}
+
+    def scale(self):
+        return {"unit": self.unit, "measured": "round-trip" if self.ways > 1 else "one-way"}
 
 
 def some_times(chance, count):
@@ -125,11 +128,8 @@ def plain_list(chance, style):
     if chance.random() < 0.4:
         heading, style.ways = "", 1
     text = heading + "".join(f"{style.time(one)}\n" for one in times)
-    keys = {"unit": style.unit, "weights": "none"}
-    # No file shows that bare numbers are microseconds, so the rule that they are ms decides.
-    if heading or style.unit != "us":
-        return Drawn("list", text, [(one, one, 1) for one in times], keys)
-    return plain_list(chance, Style(chance))
+    keys = {"weights": "none", **style.scale()}
+    return Drawn("list", text, [(one, one, 1) for one in times], keys)
 
 
 def some_counts(chance, count):
@@ -201,14 +201,14 @@ def percentiles(chance, style):
         style.ways = 1
         row = zip(names, times, strict=True)
         text = style.text([(f"{name}_{style.unit}", [style.time(one)]) for name, one in row])
-        return Drawn("percentiles", text, parts, {"unit": style.unit})
+        return Drawn("percentiles", text, parts, style.scale())
     heading, cells = chance.choice([
         ("percentile", [*map(style.number, levels)]), ("Percentile", names), ("stat", names),
         ("quantile", [style.number(one / 100) for one in levels]),
         ("percent", [*map(style.number, levels)]), ("level", [*map(style.number, levels)]),
     ])  # fmt: skip
     columns = [(heading, cells), (style.heading, [*map(style.time, times)])]
-    keys = style.keys("percentile level" if heading == "level" else heading)
+    keys = style.keys(f"percentile {heading}" if heading in ("level", "percent") else heading)
     return Drawn("percentiles", style.text(columns[:: chance.choice([1, -1])]), parts, keys)
 
 

@@ -12,12 +12,13 @@ from itertools import count
 from pathlib import Path
 
 import msgspec
+from delay_files import read_delay
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from paxos_des import Scenario
 from paxos_des.checks.history_reader import is_history, read_history
 from paxos_des.errors import InputError
-from paxos_des.scenario.delay_syntax import format_delay, parse_delay
+from paxos_des.scenario.delay_syntax import format_delay
 from paxos_des.scenario.latency_matrix import latency_matrix
 
 CPU_SECONDS_MAX = 2
@@ -83,7 +84,7 @@ PARSERS = {
          '{"regions":["A","B"],"rtt":[[0,1],[2,0]]}', '[["","A","B"],["A",0,1],["B",2,0]]'],
     ),
     "samples": (
-        lambda path, _: format_delay(parse_delay({"kind": "samples", "file": str(path)}, "")),
+        lambda path, _: format_delay(read_delay(path)),
         ["from a: icmp_seq=1 ttl=5 time=1.5 ms\nZeit<1ms TTL=5\ntime=9 ms (DUP!)\n",
          "[1.5] a : [0], 64 bytes, 1.2 ms (1.2 avg, 0% loss)\n", "a : 1.20 - 3.40\n",
          "delay (us)\n12,5\n3\n", "seq,rtt\n1,2.5\n2,\n",

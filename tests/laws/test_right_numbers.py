@@ -167,7 +167,7 @@ def delay_of_table(folder, rows, label="**{}**", row="| {} | {} |"):
     lines = [row.format("Statistic", "Value")]
     lines += (row.format(label.format(name), value) for name, value in rows)
     (folder / "stats.md").write_text("\n".join(lines), encoding="utf-8")
-    return Scenario(delay={"kind": "samples", "file": str(folder / "stats.md")}).delay
+    return Scenario(fsync={"kind": "samples", "file": str(folder / "stats.md"), "unit": "ms"}).fsync
 
 
 @given(

@@ -3,13 +3,12 @@
 import json
 
 import pytest
-from delay_notes import ONLY_ONE_WAY_NOTE
 
 from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.sim.delays import Empirical, Quantiles
 
-pytestmark = [pytest.mark.smoke, ONLY_ONE_WAY_NOTE]
+pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
 
 WRITE = "4 KiB >>> . (ext4 /dev/vda 20.0 GiB): request="
 SUMMARY = """
@@ -75,7 +74,7 @@ def samples(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "text", ["time=0.25 ms\ntime=4 ms\n", "# ping of a disk\nseq,rtt\n1,0.25\n2,4\n"]
+    "text", ["time=0.25 ms\ntime=4 ms\n", "# ping of a disk\nseq,rtt_ms\n1,0.25\n2,4\n"]
 )
 def test_only_the_times_of_a_link_are_halved(samples, text):
     file = samples(text)
@@ -109,7 +108,7 @@ def test_any_times_are_halved_if_the_scenario_says_so(samples):
         "4096 bytes from . (ext4 sda): request=1 time=0.25 ms\n4096 bytes: request=2 time=4 ms",
         IOPING_JSON,
         STRACE,
-        "seq,bytes,fsync_us\n1,4096,250\n2,4096,4000\n",
+        "# one-way\nseq,bytes,fsync_us\n1,4096,250\n2,4096,4000\n",
     ],
 )
 def test_a_disk_tool_gives_its_writes_whole_and_without_the_warm_up(samples, text):

@@ -3,13 +3,13 @@
 import re
 
 import pytest
-from delay_notes import ONLY_ONE_WAY_NOTE, other_notes
+from delay_files import read_delay
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.delay_syntax import format_delay, parse_delay
 from paxos_des.sim.delays import ALL, Empirical, Quantiles, quantile_function
 
-pytestmark = [pytest.mark.smoke, ONLY_ONE_WAY_NOTE]
+pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
 
 COUNTED = Empirical((1_000,) * 90 + (5_000,) * 6 + (20_000,) * 4)
 PERCENTILES = Quantiles(((0, 500), (0.5, 1_000), (0.999, 20_000), (1, 30_000)))
@@ -36,8 +36,7 @@ sync_ms_count 1000
 def read(tmp_path):
     def delay(text, *, is_link=True, **others):
         (tmp_path / "times.txt").write_text(text, encoding="utf-8")
-        table = {"kind": "samples", "file": str(tmp_path / "times.txt"), **others}
-        return parse_delay(table, "delay", is_link=is_link)
+        return read_delay(tmp_path / "times.txt", is_link=is_link, **others)
 
     return delay
 
@@ -56,6 +55,9 @@ def at_shares(delay, *shares):
         "delay,percent\n1,90\n5,6\n20,4\n",
         "delay,unit,count\n1000,us,90\n5,ms,6\n0.02,s,4\n",
         "delay_s,count\n1e-03,90\n5e-03,6\n2e-02,4\n",
+        ",value,num_samples\n0,1,90\n1,5,6\n2,20,4\n",
+        "time_us,syncs\n1000,90\n5000,6\n20000,4\n",
+        "Ping (s),count\n0.002,90\n0.01,6\n0.04,4\n",
         "rtt,count\n2,90\n10,6\n40,4\n",
         "Disk times\nRun 3\nMeasured in Oslo\ndelay,count\n1,90\n5,6\n20,4\n",
         "Latency,\nms,%\n1,90\n5,6\n20,4\n",
@@ -69,22 +71,20 @@ def test_each_time_counts_as_often_as_its_row_says(read, text):
 
 
 @pytest.mark.parametrize(
-    "text",
+    ("text", "weights"),
     [
-        "Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n",
-        "ms\tn\n1\t90\n5\t6\n20\t4\n",
-        ",value,num_samples\n0,1,90\n1,5,6\n2,20,4\n",
-        "host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n",
-        "time_us,syncs\n1000,90\n5000,6\n20000,4\n",
-        "delay,freq\n5,6\n1,90\n20,4\n",
-        "delay,count\n20,4\n1,90\n5,6\n",
+        ("Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n", "Count"),
+        ("ms\tn\n1\t90\n5\t6\n20\t4\n", "n"),
+        ("host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n", "count"),
+        ("delay,freq\n5,6\n1,90\n20,4\n", "freq"),
+        ("delay,Anzahl\n5,6\n1,90\n20,4\n", "Anzahl"),
     ],
 )
-def test_counts_with_another_heading_or_out_of_order_get_a_warning(read, text):
-    with pytest.warns(UserWarning, match="`weights`") as caught:
-        assert read(text) == COUNTED
+def test_counts_with_an_unclear_heading_or_out_of_order_need_the_key(read, text, weights):
+    with pytest.raises(ScenarioError, match=f"'{weights}'.*`weights`"):
+        read(text)
 
-    assert len(other_notes(one.message for one in caught)) == 1
+    assert read(text, weights=weights) == COUNTED
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,6 @@ def test_shares_and_large_counts_give_only_the_measured_times(read, text):
         "latency (us);Quantile\n30000;1\n20000;0,999\n1000;0,5\n500;0\n",
         "stat,delay\nmin,0.5\nmean,2\np50,1\np999,20\nmax,30\n",
         ",delay\ncount,1000\nstd,4\nmin,0.5\n50%,1\n99.9%,20\nmax,30\n",
-        "percent,delay\n0,0.5\n50,1\n99.9,20\n100,30\n",
         "min_us,avg_us,p50_us,p99_9_us,max_us\n500,2000,1000,20000,30000\n",
         SUMMARY,
     ],
@@ -147,8 +146,8 @@ def test_percentiles_without_their_ends_say_what_was_taken(read):
     "text",
     [
         "upper_ms,count\n1,600\n2,300\n4,100\n",
-        "le_s,count\n0.001,600\n0.002,900\n0.004,1000\n",
-        "le_s,count\n0.001,600\n0.002,900\n0.004,1000\n+Inf,1000\n",
+        "le_s,cumulative\n0.001,600\n0.002,900\n0.004,1000\n",
+        "le_s,cumulative\n0.001,600\n0.002,900\n0.004,1000\n+Inf,1000\n",
         HISTOGRAM,
         "\n".join(reversed(HISTOGRAM.splitlines())),
         HISTOGRAM.replace("{", '{path="/a,le=\\"1\\"} time=5ms",').replace('"} ', '",} '),
@@ -193,7 +192,6 @@ def test_no_delay_lies_in_an_empty_bucket(read):
         "from,to,count\n15,30,200\n10,11,500\n11,12,300\n",
         "bin_start_us,bin_end,cumulative\n10000,11000,5\n11000,12000,8\n15000,30000,10\n",
         "from_ms,to_ms,count\n10,11,500\n11,12,300\n15,30,200\n30,inf,0\n",
-        "delay,to_ms,count\n10,11,500\n11,12,300\n12,15,0\n15,30,200\n",
         "rtt_from,rtt_to,percent\n20,22,50\n22,24,30\n30,60,20\n",
         "latency (ms),count\n10-11,500\n11-12,300\n15-30,200\n",
         "bucket;count\n0,01 - 0,011 s;500\n11ms\u201312ms;300\n15000 to 30000us;200\n",
@@ -225,24 +223,17 @@ def test_a_first_bucket_that_is_rare_or_meant_to_be_wide_gets_no_warning(read, t
     assert at_shares(read(text), 0) == [0]
 
 
-@pytest.mark.parametrize("heading", ["time_total\n", ""])
-def test_times_that_may_be_seconds_get_a_warning(read, heading):
-    with pytest.warns(UserWarning, match="`unit`"):
-        assert read(f"{heading}0.012\n0.014\n0.020\n") == Empirical((12, 14, 20))
-
-
 @pytest.mark.parametrize(
     ("text", "time_us"),
     [
         ("time_total_s\n0.012\n", 12_000),
         ("time_total_ms\n0.012\n", 12),
-        ("# in ms\n0.012\n", 12),
+        ("# in s\n0.012\n", 12_000),
         ("0.012ms\n", 12),
-        ("0.2\n", 200),
         ("0\n", 0),
     ],
 )
-def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us):
+def test_a_heading_a_comment_or_a_cell_gives_the_unit(read, text, time_us):
     assert read(text) == Empirical((time_us,))
 
 
@@ -251,7 +242,10 @@ def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us
     [
         ("delay,count\n1,600\n2,900\n4,1000\n", "`weights`"),
         ("delay,cumulative\n1,600\n2,300\n", "never fall"),
-        ("size,count\n1,90\n5,6\n", "one column with times"),
+        ("delay,to_ms,count\n10,11,500\n11,12,300\n", "`column`"),
+        ("percent,delay\n0,0.5\n50,1\n99.9,20\n100,30\n", '"percentile percent"'),
+        ("delay,cdf\n1,0.5\n2,0.9\n", '"percentile cdf"'),
+        ("le_s,count\n0.001,600\n0.002,900\n", '"cumulative count"'),
         ("delay,count\n#DIV/0!,90\n5,6\n", "line 2: expected a number"),
         ("delay,count\n1,\n5,\n", "line 2: expected a number"),
         ("percentile,delay\n50,\n99,\n", "`column`"),
@@ -262,10 +256,8 @@ def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us
         ("delay,count\n1-2,90\n2+,6\n", "line 3: expected a range"),
         ("from,to,count\n,2,90\n2,3,6\n", "line 2: expected a time"),
         ("from_us,to_ms,count\n1,2,90\n2,3,6\n", "one unit for both bounds"),
-        ("from us,to us,count\n1,2,90\n2,3,6\n", "one unit for both bounds"),
-        ("from,to,percentile\n1,2,50\n2,3,99\n", "only bounds and counts"),
-        ("le,count\n0.001,90\n0.002,96\n", "bounds with a unit"),
-        ("le_ms,count\n1,90\n2,96\n+Inf,100\n", "line 4: expected a finite time"),
+        ("from,to,percentile\n1,2,50\n2,3,99\n", "counts beside bounds"),
+        ("le_ms,cumulative\n1,90\n2,96\n+Inf,100\n", "line 4: expected a finite time"),
         ("delay,count\n1,90\n5,\n", "line 3: expected a number"),
         ("delay,count\n1,90\n5,6\n,96\n", "line 4: expected a finite time"),
         ("delay;count\n1;1.200\n5;6\n", "without a mark between thousands"),
@@ -279,7 +271,7 @@ def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us
         ("percentile,delay\n50,2\n99,1\n", "times that never fall"),
         ("percentile,delay\n50,1\n50,2\n99,3\n", "one time for each percentile"),
         ("seq,delay\n1,2\n2,3\nAverage,2.5\n", "line 4: .*'Average'"),
-        ("p50,p99\n1,20\n2,30\n", "one row below percentiles"),
+        ("p50,p99\n1,20\n2,30\n", "`column`"),
         ("fsync_ns\n40\n120\n9000\n", "mostly round to 0"),
         ("percentile,fsync_ns\n50,120\n99,9000\n", "mostly round to 0"),
         ("upper_ns,count\n200,9\n9000,1\n", "mostly round to 0"),
@@ -287,7 +279,6 @@ def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us
         (HISTOGRAM + SUMMARY, "'sync_ms', 'sync_seconds'.*grep"),
         (HISTOGRAM + HISTOGRAM.replace("{", '{op="read",'), 'op="read".*grep'),
         (HISTOGRAM + HISTOGRAM, "keep one scrape"),
-        (HISTOGRAM.replace("seconds", "bytes"), "add the unit to its name"),
         (HISTOGRAM.replace('"} 900', '"} 500'), "never fall"),
         (HISTOGRAM.replace('"} 900', '"} 9,0'), "line 3: expected a line of Prometheus"),
         (HISTOGRAM.replace('4"} 1000', '4"} 990').replace('8"} 1000', '8"} 990'), "finite bound"),
@@ -304,8 +295,9 @@ def test_times_whose_meaning_is_not_certain_are_refused(read, text, says):
 @pytest.mark.parametrize(
     "text",
     [
-        "count,delay\n1,3\n2,1\n3,2\n",
-        "n,delay\n1,1\n2,3\n3,2\n",
+        "delay,load\n3,0.5\n1,0.7\n2,0.1\n",
+        "timestamp,delay,count\n10,3,8\n20,1,9\n30,2,7\n",
+        "seq,delay,n\n1,1,90\n2,2,6\n3,3,4\n",
         "delay,count\n1,7\n2,7\n3,7\n",
         "timestamp,ttl,delay,threads\n1700000001,56,1,4\n1700000004,57,2,4\n1700000005,56,3,4\n",
         "node,delay\np1,1\np2,2\np3,3\n",
@@ -321,23 +313,18 @@ def test_rows_of_single_times_are_equally_likely(read, text):
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("delay,load\n3,0.5\n1,0.7\n2,0.1\n", "'load'.*`weights`"),
-        ("timestamp,delay,count\n10,3,8\n20,1,9\n30,2,7\n", "'count'.*`weights`"),
         ("n,delay\n1,1\n2,2\n3,3\n", "'n'.*`weights`"),
         ("count,delay\n1,1\n2,2\n3,3\n", "'count'.*`weights`"),
         ("delay,Anzahl\n1,90\n2,6\n3,4\n", "'Anzahl'.*`weights`"),
         ("delay,requests\n1,90\n2,6\n3,4\n", "'requests'.*`weights`"),
         ("delay_ms,size\n1,90\n2,6\n3,4\n", "'size'.*`weights`"),
-        ("seq,delay,count\n1,1,90\n2,2,6\n3,3,4\n", "'count'.*`weights`"),
         ("delay,percent\n1,60\n2,20\n3,5\n", "'percent'.*`weights`"),
         (",delay\n0.5,1\n0.9,2\n0.99,3\n", "column 1.*`weights`"),
-        ("delay_ms,size\n<1,3\n<2,1\n<3,2\n", "'delay_ms'.*`column`"),
-        ("seq,delay\n1,1\n2,2\n3;9\n4,3\n", "ignored line 4"),
-        ("1\n#VALUE!\n2\n3\n", "ignored line 2"),
-        ("time=2 ms\ntime=4 ms\n12.5\ntime=6 ms\n", "ignored line 3"),
+        ("delay_ms,size\n<1,3\n<2,1\n<3,2\n", "line 2: .*'<1'.*'delay_ms'"),
+        ("time=2 ms\ntime=4 ms\n12.5\ntime=6 ms\n", "line 3: expected a reply"),
         ("01,0\n02,0\n03,0\n", "`column` or `weights`"),
     ],
 )
-def test_a_column_or_a_line_that_is_ignored_gets_a_warning(read, text, says):
-    with pytest.warns(UserWarning, match=says):
-        assert read(text) == Empirical((1_000, 2_000, 3_000))
+def test_a_column_or_a_line_that_may_matter_is_never_ignored(read, text, says):
+    with pytest.raises(ScenarioError, match=says):
+        read(text)

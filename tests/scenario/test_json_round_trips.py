@@ -94,8 +94,7 @@ def test_times_in_one_direction_count_both_ways(read):
     [{"one_way": True, "data": {"A": {"B": 3}}}, [{"from": "A", "to": "B", "oneWayMs": 3}]],
 )
 def test_one_way_times_are_not_halved(read, document):
-    with pytest.warns(UserWarning, match="one-way"):
-        assert read(document)["A"] == {"B": "6ms"}
+    assert read(document)["A"] == {"B": "6ms"}
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Lost pings are skipped, and a matrix with an implausible diagonal gets a warning."""
+"""Lost pings are reported, and a matrix with an implausible diagonal gets a warning."""
 
 import warnings
 from itertools import product
@@ -30,12 +30,16 @@ def test_an_infinite_time_in_a_log_is_a_lost_ping(header, tmp_path):
 
     times = ["20.4", "19.8", "21.0"]
     for word, place in product(INFINITE, range(4)):
-        assert delay([*times[:place], word, *times[place:]]) == delay(times), (word, place)
+        with pytest.warns(UserWarning, match=r"25% of the pings.*`drop`"):
+            assert delay([*times[:place], word, *times[place:]]) == delay(times), (word, place)
 
 
 @pytest.mark.parametrize(
     ("key", "lines"),
-    [("delay", ["le_ms,count", "1,5", "2,3", "inf,2"]), ("fsync", ["fsync_ms", "1", "inf", "2"])],
+    [
+        ("delay", ["rtt_le_ms,count", "1,5", "2,3", "inf,2"]),
+        ("fsync", ["fsync_ms", "1", "inf", "2"]),
+    ],
 )
 def test_an_infinite_time_of_a_bucket_or_a_disk_is_rejected(key, lines, tmp_path):
     with pytest.raises(InputError, match="finite"):

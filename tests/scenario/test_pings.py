@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from delay_files import read_delay
 from shell import in_process
 
 from paxos_des import Scenario
@@ -32,10 +33,10 @@ PLAIN = "# measured one evening\n12.5\n\n  3 \n0.0004\n"
 def of_file(folder: Path, content: str | bytes, **others: str) -> Delay:
     path = folder / "pings.txt"
     path.write_bytes(content.encode() if isinstance(content, str) else content)
-    return parse_delay({"kind": "samples", "file": str(path), **others}, "delay")
+    return read_delay(path, **others)
 
 
-def test_plain_numbers_are_one_way_and_what_ping_prints_are_round_trips_unless_told(
+def test_round_trips_are_halved_and_ping_prints_round_trips_unless_told(
     tmp_path: Path,
 ) -> None:
     assert of_file(tmp_path, PLAIN) == Empirical((0, 3_000, 12_500))
@@ -85,7 +86,10 @@ def test_a_column_of_a_spreadsheet_gives_its_times(text, tmp_path):
 
 def test_a_run_says_what_it_took_for_less_than_a_millisecond(tmp_path):
     with pytest.warns(UserWarning, match="in 1 of 3 replies"):
-        delay = of_file(tmp_path, WINDOWS + "Reply from a: bytes=32 time<1ms TTL=57")
+        delay = of_file(
+            tmp_path,
+            WINDOWS.replace("Request timed out.", "") + "Reply from a: bytes=32 time<1ms TTL=57",
+        )
     setting = f"delay={{kind='samples',file='{tmp_path / 'pings.txt'}'}}"
 
     code, _, complaint = in_process("run", "--set", "requests=1", "--set", setting)
@@ -105,7 +109,7 @@ def test_a_day_of_samples_is_kept_exactly_in_little_space(tmp_path):
 def test_refuses_a_file_that_holds_no_times(tmp_path: Path) -> None:
     for says, content in (
         ("got no samples", b"# nothing\n"),
-        ("line 2: expected a time in ms", b"12.3\n12.3 km\n"),
+        ("line 2: expected a time", b"12.3\n12.3 km\n"),
         ("line 1: expected", b"nan\n"),
         ("line 1: expected up to 2,000,000 ms", b"2000001"),
         ("line 1: expected", b"64 bytes from a: icmp_seq=1 ttl=57 tid=3 years"),
@@ -114,7 +118,7 @@ def test_refuses_a_file_that_holds_no_times(tmp_path: Path) -> None:
         ("one host", b"a : 1.20 1.30\nb : 7.10 -\n"),
         ("two columns", b"1,12\n2,15\n3,11\n"),
         ("may separate thousands", b"900\n1,200\n"),
-        ("one column with times", b"a,b\n1.5,2.5\n"),
+        ("set `column`", b"a,b\n1.5,2.5\n"),
         ("line 2: expected", b"time=1 ms\ntime= ms"),
         ("expected up to 500,000", b"1\n" * 500_002),
     ):
@@ -125,17 +129,41 @@ def test_refuses_a_file_that_holds_no_times(tmp_path: Path) -> None:
         assert str(refused.value).isprintable()
 
 
-@pytest.mark.parametrize("comment", ["# delay in us", "# rtt"])
-def test_a_comment_that_contradicts_the_reading_gets_a_warning(comment, tmp_path):
-    with pytest.warns(UserWarning, match=f"ignored the remark '{comment[2:]}'"):
-        assert of_file(tmp_path, f"{comment}\n12\n") == Empirical((12_000,))
+@pytest.mark.parametrize(("comment", "delay_us"), [("# delay in us", 12), ("# rtt", 6_000)])
+def test_a_comment_gives_the_unit_or_the_direction(comment, delay_us, tmp_path):
+    assert of_file(tmp_path, f"{comment}\n12\n") == Empirical((delay_us,))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        LINUX,
+        LINUX.partition("---")[0],
+        WINDOWS + "Reply from 192.0.2.7: bytes=32 time=9ms TTL=57\n",
+        "Antwort von a: Zeit=4ms TTL=57\nGesendet = 4, Verloren = 1 (25% Verlust),\n",
+        "a : 1.20 - 1.30 1.10\n",
+        "rtt_ms\n1\n#N/A\n2\n3\n",
+        "seq,rtt_ms\n1,1\n2,\n3,2\n4,3\nMeasured in Oslo\n",
+    ],
+)
+def test_lost_pings_are_reported_with_the_drop_that_loses_as_many(text, tmp_path):
+    with pytest.warns(UserWarning, match="25% of the pings were lost.*`drop` to 0.13 "):
+        of_file(tmp_path, text)
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_link_that_lost_nothing_is_not_reported(tmp_path):
+    replies = (f"64 bytes from fe80::1%2: icmp_seq={at} ttl=5 time=4 ms\n" for at in (8, 7, 9))
+    text = "".join(replies)
+
+    assert of_file(tmp_path, text) == of_file(tmp_path, f"{text}3 received, 0% packet loss\n")
 
 
 def test_the_list_of_fping_may_have_times_without_decimals(tmp_path):
     assert of_file(tmp_path, "a : 1.20 104\na : - 1.40\n") == Empirical((600, 700, 52_000))
 
 
-@pytest.mark.filterwarnings("error")
+@pytest.mark.filterwarnings("error", "ignore:.*pings were lost")
 @pytest.mark.parametrize("below", ["TS: \t53012345 absolute\n\t2\n\t0\n\t1\n", "RR: \ta\n\tb\n"])
 def test_the_lines_below_a_reply_are_no_times(below, tmp_path):
     text = LINUX.replace(" ms\n", f" ms\n{below}")
@@ -167,8 +195,7 @@ def test_a_heading_with_ping_says_round_trips(heading, tmp_path):
 
 
 def test_a_heading_that_only_starts_like_ping_does_not(tmp_path):
-    with pytest.warns(UserWarning, match="one-way delays"):
-        assert of_file(tmp_path, "pingora_ms\n4\n") == Empirical((4_000,))
+    assert of_file(tmp_path, "pingora_ms\n4\n") == Empirical((4_000,))
 
 
 HISTOGRAM = 'NAME_ms_bucket{le="8"} 9\nNAME_ms_bucket{le="+Inf"} 9\n'
@@ -179,21 +206,21 @@ HISTOGRAM = 'NAME_ms_bucket{le="8"} 9\nNAME_ms_bucket{le="+Inf"} 9\n'
     "form",
     [
         "timestamp,NAME(ms)\n1,8\n2,8\n",
-        "# NAME\n8\n8\n",
+        "# NAME in ms\n8\n8\n",
         "NAME_ms,count\n8,3\n9,1\n",
         "percentile,NAME_ms\n0,2\n50,8\n100,9\n",
         HISTOGRAM,
     ],
 )
-def test_a_note_says_how_times_were_read_until_the_file_or_the_user_tells(form, tmp_path):
+def test_a_link_needs_the_direction_from_the_file_or_the_key(form, tmp_path):
     def median(name, key="delay", **keys):
         (file := tmp_path / "times.csv").write_text(form.replace("NAME", name))
         scenario = Scenario(**{key: {"kind": "samples", "file": str(file), **keys}})
         return median_us(getattr(scenario, key))
 
-    with pytest.warns(UserWarning, match='one-way delays.*measured = "round-trip"') as caught:
-        unclear_us = median("latency")
+    with pytest.raises(ScenarioError, match="`measured`"):
+        median("latency")
 
-    assert len(caught) == 1
-    assert unclear_us == median("latency", measured="one-way") == median("one_way")
-    assert unclear_us == 2 * median("latency", measured="round-trip") == median("latency", "fsync")
+    whole_us = median("latency", "fsync")
+    assert whole_us == median("latency", measured="one-way") == median("one_way")
+    assert whole_us == 2 * median("latency", measured="round-trip") == 2 * median("rtt")

@@ -213,8 +213,8 @@ def assert_one_sentence(error: ScenarioError) -> None:
 
 
 @pytest.mark.parametrize("remark", ["All times in microseconds", "# RTT (us)", "one-way,,,"])
-def test_a_remark_that_contradicts_the_reading_gets_a_warning(remark, tmp_path):
-    with pytest.warns(UserWarning, match="ignored the remark"):
+def test_a_remark_that_contradicts_the_reading_is_refused(remark, tmp_path):
+    with pytest.raises(ScenarioError, match="if this remark applies"):
         Scenario(latency_matrix=str(written(tmp_path, MINE + remark)), regions=CITIES)
 
 
@@ -263,9 +263,9 @@ def test_a_unit_inside_a_heading_counts(heading, delay_us, tmp_path):
     assert delay(scenario, "leader-0", "acceptor-1") == Constant(delay_us)
 
 
-def test_a_heading_with_both_ways_to_read_it_gets_a_warning(tmp_path):
+def test_a_heading_with_both_ways_to_read_it_is_refused(tmp_path):
     path = written(tmp_path, "from,to,one-way (rtt/2)\nRome,Oslo,60\n")
-    with pytest.warns(UserWarning, match="took the times as round trips"):
+    with pytest.raises(ScenarioError, match="either 'RTT' or 'one-way'"):
         Scenario(latency_matrix=str(path), regions=CITIES)
 
 

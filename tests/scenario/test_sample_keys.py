@@ -1,14 +1,16 @@
 """The keys `column`, `unit` and `weights` of a file with measured times."""
 
+from contextlib import nullcontext
+
 import pytest
-from delay_notes import ONLY_ONE_WAY_NOTE, other_notes
+from delay_files import ANSWERS, read_delay
 from shell import in_process
 
 from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.sim.delays import Empirical, Quantiles
 
-pytestmark = [pytest.mark.smoke, ONLY_ONE_WAY_NOTE]
+pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
 
 COUNTED = Empirical((1_000, 1_000, 1_000, 5_000))
 SINGLE = Empirical((1_000, 5_000))
@@ -28,7 +30,7 @@ LOAD_TEST = """response-time,Response-delay,status-code,offset
 0.001,0.0002,200,0.4
 """
 TABLE = "a,b,c\n0.001,7,3\n0.005,9,1\n"
-KEYS = {"column": "a", "unit": "s", "weights": "c"}
+KEYS = {"measured": "one-way", "column": "a", "unit": "s", "weights": "c"}
 
 
 @pytest.fixture
@@ -42,10 +44,15 @@ def samples(tmp_path, monkeypatch):
     return write
 
 
+@pytest.fixture
+def read(samples):
+    return lambda text, **keys: read_delay(samples(text)["file"], **keys)
+
+
 @pytest.mark.parametrize(
     ("text", "keys", "delay"),
     [
-        ("sent,Wait\n0.5,1\n0.2,5\n0.7,\n", {"column": "WAIT", "weights": "none"}, SINGLE),
+        ("sent,Wait\n0.5,1\n0.2,5\n", {"column": "WAIT", "weights": "none"}, SINGLE),
         ("rtt,own\n8.5,1\n9.5,5\n", {"column": "own"}, SINGLE),
         ("rtt,\n8.5,1\n9.5,5\n", {"column": 2}, SINGLE),
         ("2,1\n7,1\n9,5\n", {"column": "2", "weights": "None"}, Empirical((1_000, 1_000, 5_000))),
@@ -77,8 +84,8 @@ def samples(tmp_path, monkeypatch):
         ("0;1\n0,5;2\n1;5\n", {"column": 2, "weights": "percentile 1"}, PERCENTILES),
     ],
 )  # fmt: skip
-def test_what_is_given_is_not_guessed_and_gets_no_warning(samples, text, keys, delay):
-    assert Scenario(delay=samples(text, **keys)).delay == delay
+def test_what_is_given_is_not_guessed_and_gets_no_warning(read, text, keys, delay):
+    assert read(text, **keys) == delay
 
 
 @pytest.mark.parametrize(
@@ -87,11 +94,15 @@ def test_what_is_given_is_not_guessed_and_gets_no_warning(samples, text, keys, d
         ("delay,size\n1,3\n5,1\n", {"column": "delay"}, "'size'.*`weights`"),
         ("rtt_avg,rtt\n2,3\n10,1\n", {"weights": "none"}, "'rtt'.*`column`"),
         ("1,0\n5,0\n", {"column": 1}, "`weights`"),
+        ("0\n1.0\n5.0\n", {}, "`column`"),
+        ("ping,time\n1,7.95\n2,9.07\n3,8.5\n", {}, "`column`"),
+        ("request_time,request_latency\n1,1\n2,5\n", {}, "`column`"),
+        ("delay_ms\n1       120\n2       135\n", {}, "line 2"),
     ],
 )
-def test_what_is_not_given_still_gets_its_warning(samples, text, keys, says):
-    with pytest.warns(UserWarning, match=says):
-        assert Scenario(delay=samples(text, **keys)).delay == SINGLE
+def test_what_is_left_open_is_refused(read, text, keys, says):
+    with pytest.raises(ScenarioError, match=says):
+        read(text, **keys)
 
 
 @pytest.mark.parametrize(
@@ -113,9 +124,9 @@ def test_what_is_not_given_still_gets_its_warning(samples, text, keys, says):
         (PROMETHEUS, {"unit": "s", "column": 2}, "`column`"),
     ],
 )  # fmt: skip
-def test_a_key_that_cannot_apply_is_refused(samples, text, keys, says):
+def test_a_key_that_cannot_apply_is_refused(read, text, keys, says):
     with pytest.raises(ScenarioError, match=says):
-        Scenario(delay=samples(text, **keys))
+        read(text, **keys)
 
 
 def test_each_key_that_takes_a_delay_takes_them(samples):
@@ -136,18 +147,26 @@ def test_each_key_that_takes_a_delay_takes_them(samples):
 def test_a_scenario_file_and_the_command_line_take_them(samples, tmp_path):
     samples(TABLE)
     table = (
-        'delay = { kind = "samples", file = "times.csv", column = 1, unit = "s", weights = "c" }'
+        'delay = { kind = "samples", file = "times.csv", column = 1, unit = "s", weights = "c", '
+        'measured = "one-way" }'
     )
     (tmp_path / "whole.toml").write_text(table, encoding="utf-8")
     (tmp_path / "empty.toml").touch()
-    settings = ["kind=samples", "file=times.csv", "column=1", "unit=s", "weights=c"]
+    settings = [
+        "kind=samples",
+        "file=times.csv",
+        "column=1",
+        "unit=s",
+        "weights=c",
+        "measured=one-way",
+    ]
 
     def run(*arguments):
         code, said, complaint = in_process("run", *arguments, "--set", "requests=3")
         return (
             code,
             [line for line in said.splitlines() if "latency" in line],
-            other_notes(complaint.splitlines()),
+            complaint,
         )
 
     expected = run("empty.toml", "--set", "delay=samples 1ms*3 5ms")
@@ -161,17 +180,11 @@ def test_a_setting_changes_one_key_of_the_table_in_a_scenario_file(samples, tmp_
     samples(TABLE)
     (tmp_path / "s.toml").write_text('delay = { kind = "samples", file = "times.csv", unit = "s" }')
 
-    scenario = Scenario.load("s.toml", settings=["delay.column=a", "delay.weights=c"])
+    scenario = Scenario.load(
+        "s.toml", settings=["delay.column=a", "delay.weights=c", "delay.measured=one-way"]
+    )
 
     assert scenario.delay == COUNTED
-
-
-@pytest.mark.parametrize("starts", [(1, 2), (1_700_000_009, 1_700_000_002)])
-def test_the_start_of_a_request_is_no_second_column_of_times(samples, starts):
-    text = "request_time,request_latency\n{},1\n{},5\n".format(*starts)
-
-    with pytest.warns(UserWarning, match="`column`"):
-        assert Scenario(delay=samples(text)).delay == SINGLE
 
 
 @pytest.mark.parametrize(
@@ -193,24 +206,49 @@ def test_the_start_of_a_request_is_no_second_column_of_times(samples, starts):
         ),
     ],
 )
-def test_files_of_pandas_and_of_people(samples, text, keys, delay):
-    assert Scenario(delay=samples(text, **keys)).delay == delay
+def test_files_of_pandas_and_of_people(read, text, keys, delay):
+    assert read(text, **keys) == delay
 
 
 @pytest.mark.parametrize(
-    ("text", "key"),
+    ("text", "missing"),
     [
-        ("0\n1.0\n5.0\n", "`column`"),
-        ("ping,time\n1,7.95\n2,9.07\n3,8.5\n", "`column`"),
-        ("delay_ms,time\n50,7.95\n50,9.07\n", "`column`"),
-        ("delay_ms\n1       120\n2       135\n", "`column`"),
-        ("Latenz (Mikrosekunden)\n12000\n", "`unit`"),
-        ("op=put latency=7.95ms\nop=put latency=8ms\n", "`measured`"),
+        ("0.260\n0.261\n", ["unit", "measured"]),
+        ("260\n261\n", ["unit", "measured"]),
+        ("rtt\n88120\n0\n", ["unit"]),
+        ("rtt\n1 ms\n5\n", ["unit"]),
+        ("# in ms\n# in s\nrtt\n5\n", ["unit"]),
+        ("RTT (Mikrosekunden)\n12000\n", ["unit"]),
+        ("time,host,seq,rtt\n09:00,a,icmp_seq=1,time=28.6\n", ["unit"]),
+        ("from us,to us,count\n1,2,90\n2,3,6\n", ["unit", "measured"]),
+        ("latency_ms\n12\n", ["measured"]),
+        ("one-way (rtt/2) in ms\n12\n", ["measured"]),
+        ("op=put latency=7.95ms\nop=put latency=8ms\n", ["measured"]),
+        (PROMETHEUS, ["unit", "measured"]),
     ],
 )
-def test_a_doubtful_reading_names_its_key(samples, text, key):
-    with pytest.warns(UserWarning, match=key):
+def test_a_missing_unit_or_direction_is_refused_with_its_key(samples, text, missing):
+    with pytest.raises(ScenarioError) as refused:
         Scenario(delay=samples(text))
+
+    assert [key for key in ANSWERS if f"`{key}`" in str(refused.value)] == missing
+
+
+def test_a_refusal_exits_with_2_and_lists_the_columns(samples):
+    samples("seq,host,wait\n1,a,0.26\n2,a,0.31\n")
+
+    code, _, complaint = in_process("run", "--set", 'delay={kind="samples",file="times.csv"}')
+
+    assert code == 2
+    assert "'seq', 'host', 'wait'" in complaint
+
+
+@pytest.mark.parametrize("cell", ["time={}", "time={} ms", '"time={}"'])
+@pytest.mark.parametrize("keys", [{}, {"column": "rtt"}])
+def test_cells_that_were_cut_from_the_output_of_ping_are_read(read, cell, keys):
+    rows = (f"09:00:0{at},a,icmp_seq={at},{cell.format(ms)}\n" for at, ms in ((1, 2), (2, 10)))
+
+    assert read("time,host,seq,rtt\n" + "".join(rows), **keys) == SINGLE
 
 
 @pytest.mark.parametrize(
@@ -221,10 +259,8 @@ def test_a_doubtful_reading_names_its_key(samples, text, key):
         ("min max admin minute " * 2, False),
     ],
 )
-def test_a_benchmark_summary_is_not_silently_read_as_samples(labels, is_summary, tmp_path, recwarn):
-    file = tmp_path / "summary.txt"
-    file.write_text("".join(f"[READ], {label}, {len(label)}00\n" for label in labels.split()))
+def test_a_benchmark_summary_is_not_read_as_samples(read, labels, is_summary):
+    text = "".join(f"[READ], {label}, {len(label)}00\n" for label in labels.split())
 
-    Scenario(delay={"kind": "samples", "file": str(file), "column": 3, "unit": "us"})
-
-    assert len(other_notes(one.message for one in recwarn)) == is_summary
+    with pytest.raises(ScenarioError, match="not a summary") if is_summary else nullcontext():
+        assert len(read(text, column=3, unit="us").delays_us) == len(labels.split())

@@ -1,14 +1,14 @@
-"""Without keys, one rule tells the times of a table from its weights and its other columns."""
+"""The header of a table, and never its numbers, tells the times from the other columns."""
 
 import re
 import warnings
+from itertools import permutations
 
 import pytest
-from delay_notes import other_notes
+from delay_files import read_delay
 from shell import ROOT
 
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.delay_syntax import parse_delay
 from paxos_des.scenario.measured.sample_columns import OF_LOG, UNRELATED, WEIGHTS
 from paxos_des.sim.delays import Empirical, Quantiles
 
@@ -34,8 +34,8 @@ def read(tmp_path, monkeypatch):
     def delay_and_warnings(text, **keys):
         (tmp_path / "times.csv").write_text(text, encoding="utf-8")
         with warnings.catch_warnings(record=True, action="always") as caught:
-            delay = parse_delay({"kind": "samples", "file": "times.csv", **keys}, "delay")
-        return delay, other_notes(one.message for one in caught)
+            delay = read_delay("times.csv", **keys)
+        return delay, [str(one.message) for one in caught]
 
     return delay_and_warnings
 
@@ -51,50 +51,50 @@ def table(heading, cells, *, times=TIMES, is_sorted=False):
     ("heading", "cells"),
     [
         ("n", WITH_GAP),
+        ("n", [1, 2, 3, 4, 5, 6] * 2),
         ("count", WITH_GAP),
         ("count", range(101, 113)),
+        ("count", range(12, 0, -1)),
         ("samples", range(120, 0, -10)),
         ("freq", [2412, 5180, 5180] * 4),
         ("frequency", [2.4, 5.2, 5.2] * 4),
         ("percent", [40, 35, 70] * 4),
-        ("hops", [7, 9, 8] * 4),
-        ("jitter", [0.4, 0.1, 0.3] * 4),
         ("run", [1] * 6 + [2] * 6),
     ],
 )
-def test_a_further_column_of_a_log_gets_one_warning(read, heading, cells, is_sorted):
-    delay, (warning,) = read(table(heading, cells, is_sorted=is_sorted))
+def test_a_column_of_a_log_that_may_hold_weights_needs_the_key(read, heading, cells, is_sorted):
+    text = table(heading, cells, is_sorted=is_sorted)
+    with pytest.raises(ScenarioError, match=f"'{heading}'.*`weights`"):
+        read(text)
 
-    assert delay == LOG
-    assert re.search(f"'{heading}'.*`column`, `unit` and `weights`", warning)
+    assert read(text, weights="none") == (LOG, [])
 
 
 @pytest.mark.parametrize(
-    ("heading", "cells"),
-    [
-        ("n", [1, 2, 3, 4, 5, 6] * 2),
-        ("freq", [1800, 2400, 900, 3100, 1200, 2700, 800, 3300, 1500, 2900, 1000, 2000]),
-        ("hits", [3, "n/a", 1] * 4),
-        ("cumulative", [10, 24, 37, 48, 60, 72, 84, 97, 108, 118, 131, 144]),
-    ],
+    ("heading", "meaning"),
+    [("n", None), ("count", "count"), ("hits", "count"), ("percent", "share"), ("ttl", "none")],
 )
-def test_numbers_that_no_histogram_has_are_no_weights(read, heading, cells):
-    delay, (_,) = read(table(heading, cells))
+def test_the_order_of_its_numbers_never_changes_what_a_column_means(read, heading, meaning):
+    weights = meaning if meaning in (None, "none") else f"{meaning} {heading}"
+    is_read = set()
+    for numbers in permutations([10, 20, 30, 40]):
+        text = table(heading, numbers, times=[1, 2, 50, 60])
+        try:
+            delay, _ = read(text)
+        except ScenarioError:
+            continue
+        is_read.add(numbers)
+        assert delay == read(text, weights=weights)[0], numbers
 
-    assert delay == LOG
-
-
-def test_unsorted_times_that_repeat_are_a_log(read):
-    times = [5, 3, 5, 2, 7, 3, 4, 2, 6, 5]
-    delay, (_,) = read(table("count", [3, 1, 4, 1, 5, 9, 2, 6, 5, 3], times=times))
-
-    assert delay == Empirical(tuple(1_000 * one for one in times))
+    assert len(is_read) >= 23 if meaning else not is_read
 
 
 def test_two_histograms_in_one_file_add_up(read):
-    delay, (_,) = read(table("count", [9, 30, 14, 2, 5] * 2, times=[1, 2, 3, 4, 5] * 2))
+    text = table("count", [9, 30, 14, 2, 5] * 2, times=[1, 2, 3, 4, 5] * 2)
 
-    assert delay == read(table("count", [18, 60, 28, 4, 10], times=[1, 2, 3, 4, 5]))[0]
+    assert read(text, weights="count") == read(
+        table("count", [18, 60, 28, 4, 10], times=[1, 2, 3, 4, 5])
+    )
 
 
 @pytest.mark.parametrize("is_sorted", [False, True])
@@ -104,6 +104,8 @@ def test_two_histograms_in_one_file_add_up(read):
         ("", range(12)),
         ("icmp_seq", WITH_GAP),
         ("samples", [10] * 12),
+        ("hops", [7, 9, 8] * 4),
+        ("jitter", [0.4, 0.1, 0.3] * 4),
         ("operation", ["get", "count", "put"] * 4),
         ("operation", ["max", "sum"] * 6),
     ],
@@ -112,11 +114,12 @@ def test_an_index_a_constant_and_text_get_no_warning(read, heading, cells, is_so
     assert read(table(heading, cells, is_sorted=is_sorted)) == (LOG, [])
 
 
-def test_a_single_row_that_may_be_a_summary_gets_a_warning(read):
-    delay, (warning,) = read(table("user", ["ada"] * 11 + ["max"]))
+def test_a_single_row_that_may_be_a_summary_needs_the_key(read):
+    text = table("user", ["ada"] * 11 + ["max"])
+    with pytest.raises(ScenarioError, match=r"line 13.*'max'"):
+        read(text)
 
-    assert delay == LOG
-    assert re.search("line 13.*'max'.*`weights`", warning)
+    assert read(text, weights="none") == (LOG, [])
 
 
 @pytest.mark.parametrize(
@@ -125,8 +128,10 @@ def test_a_single_row_that_may_be_a_summary_gets_a_warning(read):
         ("timestamp,seq,rtt\n10:00:00,1,12.5\n10:00:01,2,13\nTotal,,25.5\n", "line 4: .*'Total'"),
         ("host,rtt\na,12.5\nb,13\nAverage,12.75\n", "line 4: .*'Average'"),
         ("n,rtt\n1,2\n2,4\n3,6\nmin,2\nmax,6\n", "line 5: .*'min'"),
-        ("response-time,DNS,Response-delay\n0.9,0.2,0.3\n0.8,0.1,0.3\n", "`column`.*`unit`"),
-        ("read duration,read latency\n9,3\n8,3\n", "`column`.*`unit`"),
+        ("response-time,DNS,Response-delay\n0.9,0.2,0.3\n0.8,0.1,0.3\n", "`column`"),
+        ("read duration,read latency\n9,3\n8,3\n", "`column`"),
+        ("time_s,wait\n1,9\n2,8\n", "`column`"),
+        ("start,wait\n1,9\n2,8\n", "`column`"),
         ("host,p50,p99\na,1,2\nb,1,3\n", "`column`"),
         ("1,12\n2,15\n3,11\n", "`column` or `weights`"),
         ("seq rtt ttl\n1 12 56\n2 13 56\n3 56\n", "line 4: "),
@@ -140,12 +145,13 @@ def test_a_refusal_names_the_row_or_the_keys(read, text, says):
         read(text)
 
 
-@pytest.mark.parametrize("text", ["10,5\n11,25\n12,50\n", "12,50\n10,5\n11,25\n"])
-def test_commas_that_may_separate_columns_are_decimal_marks_with_a_warning(read, text):
-    delay, (warning,) = read(text)
+def test_commas_in_a_list_are_decimal_marks_unless_they_may_separate_columns(read):
+    delay = Empirical((10_500, 11_250, 12_500))
+    with pytest.raises(ScenarioError, match="`column` or `weights`"):
+        read("10,5\n11,25\n12,50\n")
 
-    assert delay == Empirical((10_500, 11_250, 12_500))
-    assert "`column` or `weights`" in warning
+    assert read("10,5\n11,25\n12,50\n", weights="none") == (delay, [])
+    assert read("12,50\n10,5\n11,25\n") == read("delay_ms\n10,5\n11,25\n12,50\n") == (delay, [])
 
 
 @pytest.mark.parametrize(
@@ -171,10 +177,7 @@ def test_spaces_separate_columns_as_other_marks_do(read, text, gap):
 
 
 def test_a_spectrum_of_percentiles_is_a_table_with_spaces(read):
-    delay, (warning,) = read(SPECTRUM)
-
-    assert delay == Quantiles(((0, 200), (0.5, 1_300), (0.99, 4_000), (1, 9_000)))
-    assert "'TotalCount'" in warning
+    assert read(SPECTRUM) == (Quantiles(((0, 200), (0.5, 1_300), (0.99, 4_000), (1, 9_000))), [])
 
 
 def test_the_reference_prints_the_headings_of_the_rule():
@@ -201,8 +204,7 @@ def test_the_wording_of_the_messages(read, snapshot):
         ("a,b\n1.5,2.5\n", {}),
         ("1.5,2\n", {}),
         ("10,5\n11,25\n", {}),
-        ("0.012\n", {}),
-        ("# in us\n12\n", {}),
+        ("rtt_ms\n12\ninf\n0\n", {}),
         ("host,rtt\na,2\nb,4\nSum,6\n", {}),
         ("seq,rtt\n1,2\n2,4\nTotal,6\n", {}),
         ("seq rtt\n1 2\n2 4\n3\n", {}),

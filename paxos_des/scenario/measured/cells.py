@@ -8,11 +8,11 @@ from fractions import Fraction
 from itertools import product
 from typing import Any, NamedTuple
 
-from paxos_des.errors import ScenarioError, describe_input
+from paxos_des.errors import ScenarioError
 from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.support.files import without_repeated_keys
-from paxos_des.support.text import TOO_DEEP, warn_about_input
+from paxos_des.support.text import TOO_DEEP
 
 UNITS_US: dict[str, Fraction | int] = {
     **dict.fromkeys(("ns", "nsec", "nsecs", "nanos", "nanosec", "nanoseconds"), Fraction(1, 1_000)),
@@ -29,6 +29,7 @@ _TIME = re.compile(
     r"(?:(?!(?P=group))(?P<mark>[.,])(?P<decimals>[0-9]{0,30}))?"
     rf"(?P<exponent>e[+-]?[0-9]{{1,2}})? ?(?P<unit>{_UNIT})?"
 )
+_INFINITE = re.compile(rf"(?i)\+?(?:inf|infinity|\u221e) ?(?:{_UNIT})?")
 _MAY_BE_THOUSANDS = re.compile(r"\+?[1-9][0-9]{0,2}[.,][0-9]{3}(?![0-9e.,])")
 _OTHER_SPACE = re.compile(r"[^\S ]")
 _EMPHASIS = re.compile(r"^(\*{1,3}|_{1,2}|`)([^\s*_`].{0,60}?)\1$")  # of Markdown
@@ -54,7 +55,6 @@ _OTHER_QUANTITY = re.compile(
     r"(?<![a-z])(km|miles|distance|loss|bandwidth|count|[kmg](bps|bit))(?![a-z])"
 )
 _OTHER_UNIT = re.compile(r"(?:[(\[_]|\bin )(minutes|hours|days|ticks|cycles|picoseconds)[)\]]?$")
-_RENAME = "call it 'rtt' or 'delay', or remove the others"
 _COMMENT = re.compile(r"^[ \t]*#+[ \t]*(.*)", re.MULTILINE)
 _JSON = re.compile(r'\s*(\{\s*["}]|\[\s*[\[{"\]])')
 _SPACE = re.compile(r"\s*")
@@ -136,30 +136,38 @@ def is_time(cell: str) -> bool:
     return _TIME.fullmatch(fold_name(cell)) is not None
 
 
+def unit_of(cell: str) -> str:
+    """Return the unit that follows the number in a cell, or an empty string."""
+    time = _TIME.fullmatch(fold_name(cell))
+    return (time and time["unit"]) or ""
+
+
+def is_infinite(cell: str) -> bool:
+    return _INFINITE.fullmatch(cell) is not None
+
+
 def is_gap(cell: str) -> bool:
     return cell.strip("-\u2013\u2014").casefold() in _GAPS
-
-
-def says_one_way(heading: str) -> bool:
-    return mentions_one_way(heading) and not says_round_trip(heading)
-
-
-def mentions_one_way(heading: str) -> bool:
-    return bool(re.search("one.?way", fold_name(heading)))
 
 
 def says_round_trip(heading: str) -> bool:
     return bool(_ROUND_TRIP.search(fold_name(re.sub("(?<=ing)(?=[A-Z])", " ", heading))))
 
 
-def warn_unless_way_is_named(labels: Iterable[str], where: str) -> None:
-    """Say that a link's times are read as one-way delays, if no heading or remark tells."""
-    if not any(mentions_one_way(one) or says_round_trip(one) for one in labels):
-        advice = 'if they are round trips, set measured = "round-trip" (or "one-way" to confirm)'
-        warn_about_input(f"{where}: took the times as one-way delays; {advice}")
+def directions_in(labels: Iterable[str]) -> set[str]:
+    """Return the directions that some headings or remarks name, as values of `measured`."""
+    text = " ".join(labels)
+    named = {"one-way": re.search("one.?way", fold_name(text)), "round-trip": says_round_trip(text)}
+    return {direction for direction, is_named in named.items() if is_named}
 
 
-def time_column(header: TableRow, columns: Sequence[int], where: str, advice: str = _RENAME) -> int:
+def units_in(labels: Iterable[str]) -> set[str]:
+    """Return the units that some headings or remarks name, each as `ns`, `us`, `ms` or `s`."""
+    sizes_us = {UNITS_US.get(unit_in(label)) for label in labels}
+    return {unit for unit in ("ns", "us", "ms", "s") if UNITS_US[unit] in sizes_us}
+
+
+def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:
     """Return which of several columns with numbers has the times."""
     likely = [at for at in columns if not _OTHER_QUANTITY.search(fold_name(header.at(at)))]
     patterns = _TIME_HEADINGS if len(likely) < len(columns) else ("", *_TIME_HEADINGS)
@@ -168,9 +176,8 @@ def time_column(header: TableRow, columns: Sequence[int], where: str, advice: st
         if len(found) == 1:
             require_known_unit(header.at(found[0]), in_line(where, header.line))
             return found[0]
-    return parse.reject(
-        in_line(where, header.line), header.cells, f"one column with times: {advice}"
-    )
+    allowed = "one column with times: call it 'rtt' or 'delay', or remove the others"
+    return parse.reject(in_line(where, header.line), header.cells, allowed)
 
 
 def time_cells(header: TableRow, body: Sequence[TableRow], column: int) -> list[str]:
@@ -201,42 +208,20 @@ def unit_in(heading: str) -> str:
 
 
 class TimeFormat:
-    """How a file writes times. Its cells show the decimal mark. The last heading that names a unit
-    gives the unit, which is otherwise ms.
-    """
+    """How a file writes times. Its cells show the decimal mark, and may override the unit."""
 
-    def __init__(self, cells: Iterable[str], headings: Iterable[str]) -> None:
+    def __init__(self, cells: Iterable[str], unit: str = "ms") -> None:
         clear = (cell for cell in cells if not _MAY_BE_THOUSANDS.match(cell))
         times = filter(None, (_TIME.fullmatch(fold_name(cell)) for cell in clear))
         self._marks = {time["mark"] for time in times} - {None}
-        self._unit = "ms"
-        for heading in headings:
-            self._unit = unit_in(heading) or self._unit
-        self._unit_us = UNITS_US.get(self._unit, UNITS_US["ms"])
-
-    def warn_of_remarks(
-        self, remarks: Iterable[str], where: str, advice: str, *, is_round_trip: bool | None
-    ) -> None:
-        """Warn if a comment or a footnote contradicts how the times are read. `is_round_trip` is
-        None if they are not those of a link.
-        """
-        kind = {True: "as round trips ", False: "as one-way delays ", None: ""}[is_round_trip]
-        says_other = says_one_way if is_round_trip else says_round_trip
-        for remark in remarks:
-            has_other_unit = UNITS_US.get(unit_in(remark)) not in (None, self._unit_us)
-            if has_other_unit or (kind and says_other(remark)):
-                warn_about_input(
-                    f"{where}: took the times {kind}in {self._unit}, and ignored the remark "
-                    f"{describe_input(remark)}; if it applies, {advice}"
-                )
-                return
+        self._unit = unit
 
     def time_us(self, cell: str, where: str) -> Fraction:
         time = _TIME.fullmatch(fold_name(cell))
         if time is None:
             parse.reject(where, cell, f"a time in {self._unit}, such as 31 or 12.5")
-        number = self._value(time, cell, where)
-        return require_measured(number * UNITS_US.get(time["unit"], self._unit_us), cell, where)
+        time_us = self._value(time, cell, where) * UNITS_US[time["unit"] or self._unit]
+        return require_measured(time_us, cell, where)
 
     def number(self, cell: str, where: str, *, is_count: bool = False) -> Fraction:
         """Return a number without a unit. A count of `1.200` is never taken for 1.2."""

@@ -21,6 +21,16 @@ def require_few_samples(count: int, where: str) -> None:
         raise ScenarioError(message)
 
 
+def report_lost_pings(share: float, ways: int, where: str) -> None:
+    """Report the share of pings without a time. A round trip is lost if either message is."""
+    if 0 < share < 1:
+        drop = 1 - (1 - share) ** (1 / ways)
+        warn_about_input(
+            f"{where}: {100 * share:.3g}% of the pings were lost, but a delay never loses a "
+            f"message; set `drop` to {drop:.2g} to simulate this loss"
+        )
+
+
 def delay_of_counts(times: Counted, where: str) -> Empirical | Quantiles:
     """Return the delay that is each of the times, in proportion to its count."""
     total = sum(count for _, count in times)

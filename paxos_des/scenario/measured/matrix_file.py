@@ -18,19 +18,19 @@ from paxos_des.scenario.measured.cells import (
     TableRow,
     TimeFormat,
     comments_in,
+    directions_in,
     in_line,
     is_gap,
     is_json,
     is_time,
-    mentions_one_way,
-    says_one_way,
     split_rows,
     time_cells,
     time_column,
+    units_in,
 )
 from paxos_des.scenario.measured.matrix_json import json_cells
 from paxos_des.scenario.measured.sample_columns import says_time, words_of
-from paxos_des.support.text import numbered_lines, warn_about_input
+from paxos_des.support.text import numbered_lines
 
 CITIES_MAX = 300
 BYTES_MAX = 2**23
@@ -65,8 +65,10 @@ def read_round_trips(
     pairs = _of_json(text, where) if in_json else _pairs(rows, where)
     cities, cells, headings = pairs or _matrix(rows, where)
     require_city_count(len(cities), where)
-    form = TimeFormat((cell for _, _, cell in cells), headings)
-    factor = 2 if says_one_way(" ".join(headings)) else 1
+    first_line = cells[0][0] if cells else 0
+    notes = (row for row in rows if row.line > first_line and not any(row.cells[1:]))
+    unit, factor = _unit_and_factor(headings, [*comments_in(text), *_texts(notes)], where)
+    form = TimeFormat((cell for _, _, cell in cells), unit)
     times_us: dict[Way, Fraction] = {}
     conflicts: dict[Way, str] = {}
     for line, way, cell in cells:
@@ -76,15 +78,6 @@ def read_round_trips(
             if times_us.setdefault(way, time_us) != time_us:
                 allowed = "one time for these cities: an earlier line has another"
                 conflicts.setdefault(way, mismatch(place, allowed, describe_input(cell)))
-    first_line = cells[0][0] if cells else 0
-    notes = (row for row in rows if row.line > first_line and not any(row.cells[1:]))
-    remarks, advice = [*comments_in(text), *_texts(notes)], "make it the first line, without '#'"
-    form.warn_of_remarks(remarks, where, advice, is_round_trip=factor == 1)
-    if factor != 1:
-        warn_about_input(f"{where}: took the times as one-way delays, as its heading says")
-    elif mentions_one_way(" ".join(headings)):
-        advice = "if they are one-way, take RTT and ping out of the heading"
-        warn_about_input(f"{where}: took the times as round trips; {advice}")
     back = {(target, source): us for (source, target), us in times_us.items() if source != target}
     # Other matrices than triangles have gaps, and so has a matrix with a single time.
     is_triangle = 1 < len(back) == len(cities) * (len(cities) - 1) // 2
@@ -101,6 +94,26 @@ def describe_way(source: str, target: str) -> str:
 def require_city_count(count: int, where: str) -> None:
     if not 0 < count <= CITIES_MAX:
         parse.reject_described(where, f"{count:,} cities", f"1 to {CITIES_MAX} cities")
+
+
+def _unit_and_factor(headings: list[str], remarks: list[str], where: str) -> tuple[str, int]:
+    """Return the unit of the times, and the factor that turns them into round trips.
+
+    The last heading that names a unit gives it. Without any, the times are round trips in ms, and a
+    comment or footnote must not say otherwise.
+    """
+    units = next(filter(None, (units_in([heading]) for heading in reversed(headings))), set())
+    directions = directions_in(headings)
+    if len(directions) > 1:
+        parse.reject(where, " ".join(headings).strip(), "a header with either 'RTT' or 'one-way'")
+    for remark in remarks:
+        has_other_unit = not units and units_in([remark]) - {"ms"}
+        if has_other_unit or (not directions and directions_in([remark]) == {"one-way"}):
+            advice = (
+                "if this remark applies, make it the first line, without '#'; if not, remove it"
+            )
+            parse.reject(where, remark, f"round trips in ms: {advice}")
+    return min(units, default="ms"), 2 if "one-way" in directions else 1
 
 
 def _rows(text: str, where: str) -> list[TableRow]:

@@ -6,14 +6,9 @@ from fractions import Fraction
 from itertools import islice, pairwise
 from typing import NamedTuple
 
-from paxos_des.errors import ScenarioError, mismatch
+from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.cells import (
-    UNITS_US,
-    require_measured,
-    says_round_trip,
-    warn_unless_way_is_named,
-)
+from paxos_des.scenario.measured.cells import UNITS_US, directions_in, require_measured
 from paxos_des.scenario.measured.distributions import (
     counts_of_cumulative,
     delay_of_buckets,
@@ -54,22 +49,18 @@ def prometheus_delay(text: str, keys: SampleKeys, where: str, *, is_link: bool) 
         parse.reject(where, listed, allowed)
     (((name, _), lines),) = found.items()
     units = [word for word in re.split(r"[\W_]", name.lower()) if word in UNITS_US]
-    if not units and not keys.unit:
-        parse.reject(where, name, "a metric of times: add the unit to its name, or set `unit`")
-    ways = 2 if keys.are_round_trips(by_default=is_link and says_round_trip(name)) else 1
+    directions = directions_in([name]) if is_link else ["one-way"]
+    subject = f"{where}: the times of {short_repr(name)}"
+    ways = keys.ways(directions, subject, lacks_unit=not (units or keys.unit))
     unit_us = Fraction(UNITS_US[keys.unit or units[-1]], ways)
     if any(line.part == "le" for line in lines):
-        delay = _of_histogram(lines, unit_us, where)
-    else:
-        times = [
-            (_time_us(line.value, unit_us, line.place), _number(line.level, line.place))
-            for line in lines
-            if line.part == "quantile"
-        ]
-        delay = delay_of_percentiles(times, where)
-    if is_link and not keys.measured:
-        warn_unless_way_is_named([name], where)
-    return delay
+        return _of_histogram(lines, unit_us, where)
+    times = [
+        (_time_us(line.value, unit_us, line.place), _number(line.level, line.place))
+        for line in lines
+        if line.part == "quantile"
+    ]
+    return delay_of_percentiles(times, where)
 
 
 def _series(text: str, where: str) -> dict[tuple[str, str], list[_Line]]:

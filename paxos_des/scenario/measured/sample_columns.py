@@ -1,39 +1,38 @@
-"""The rule for the columns of measured times: what their headings and their numbers say.
+"""Decides from the header and the keys which columns hold the times and their weights.
 
-A heading such as `n` or `count` is found in histograms, and in logs of single times. So the rule
-also asks whether the numbers can be weights. The reference lists the headings.
-
-- If a timestamp or sequence number column (kind *log*) varies, only a percentile column can supply
-  weights.
-- *Share* values must sum to 1 or 100, or increase like percentiles.
-- Counts are ignored if they are row numbers, or if the latencies are unsorted and contain
-  duplicates. A column that repeats a few large values is also ignored, unless it is named `count`
-  and the latencies are sorted.
+The numbers in a column never choose between two meanings. If the words leave a choice, or the
+numbers contradict the words, the table is refused, and the message names the key to set.
 """
 
 import re
-from collections import Counter
 from collections.abc import Iterable
 from fractions import Fraction
-from functools import partial
+from functools import cached_property
 from itertools import pairwise
+from typing import NoReturn
 
-from paxos_des.errors import describe_input
+from paxos_des.errors import ScenarioError, short_repr
 from paxos_des.names import fold_name
-from paxos_des.scenario.measured.cells import TimeFormat, is_time, unit_in
+from paxos_des.scenario.measured.cells import is_time, says_round_trip, unit_in
+from paxos_des.scenario.sample_keys import SampleKeys, list_columns
 
 WEIGHTS = {
     "percentile": "percentile, percentiles, quantile, quantiles, pctl",
-    "count": "count, frequency, weight",
-    "other count": "n, freq, cnt, hits, samples, pings, syncs, fsyncs, occurrences, observations, "
-    "n samples, num samples, number of samples, bin count, bucket count, event count, "
-    "latency count, request count, sample count",
+    "count": "count, frequency, weight, freq, cnt, hits, samples, pings, syncs, fsyncs, "
+    "occurrences, observations, n samples, num samples, number of samples, bin count, "
+    "bucket count, event count, latency count, request count, sample count",
     "cumulative": "cumulative, cum, cdf, ecdf",
     "share": "share, fraction, proportion, probability, prob, p, percent, percentage, pct, %",
+    "unclear": "n",  # as often a row number as a count
 }
 """The headings of weights, by kind. Of several such columns, that of the first kind is read."""
 OF_LOG = re.compile(r"\b(seq|sequence|seqno|timestamp|ts|date|datetime|epoch)\b|^(time|t)\b")
-UNRELATED = re.compile(r"\b(id|index|unnamed|ttl|bytes|port|pid|status)\b")
+UNRELATED = re.compile(r"\b(id|index|unnamed|ttl|bytes|port|pid|status|hops|jitter|loss)\b")
+RANGE = re.compile(
+    r"(?:[\[(]-[\d.inf]{1,30}|[\[(]?(\d[\d.,]{0,30})) ?([^\W\d]?s|) ?(?:[-\u2013]|\.\.| to |, ) ?"
+    r"(\d[\d.,]{0,30}|inf) ?([^\W\d]?s|)[\])]?"
+)
+"""A bucket: `10-11`, `10 to 11 ms` or, from pandas, `(10, 11]` and `(-0.001, 5]`."""
 UPPER_BOUND = re.compile(r"\b(le|lt|upper|up to|below|under)\b|[<\u2264]")
 SOME_BOUND = re.compile(
     r"\b(buckets?|bins?|bound|edge|range|lower|low|high|from|start|end|min|max|ge|gt|above|over)\b"
@@ -42,6 +41,7 @@ SOME_BOUND = re.compile(
 MIDDLE = re.compile(r"\b(mid|middle|midpoint|center|centre)\b")
 _FIRST_OF_PAIR = re.compile(r"\b(lower|low|lo|from|start|begin|left|min|ge|gt)\b")
 _SECOND_OF_PAIR = re.compile(r"\b(upper|high|hi|to|end|stop|right|max|le|lt)\b")
+_LATENCY = re.compile(r"rtt|round.?trip|latency|delay")
 _TIME_WORD = re.compile(r"rtt|trips?\b|latency|delay|ping|sync|duration|\b(ms|lat|time|value)\b")
 _KINDS = {one.replace(" ", ""): kind for kind in WEIGHTS for one in WEIGHTS[kind].split(", ")}
 _ENDS = {"min": 0, "minimum": 0, "median": 50, "max": 100, "maximum": 100}
@@ -53,7 +53,7 @@ _PERCENTILE = re.compile(
 )
 _TYPICAL = re.compile(r"(?i)(p(50|9[059])[0-9.]*|(50|9[059])[0-9.]*th( percentile)?|median):?")
 STATISTIC = re.compile(rf"(?i)(mean|avg|average|std|std?dev|count|sum|total|{'|'.join(_ENDS)}):?")
-_OTHER_STATISTIC = re.compile(
+OTHER_STATISTIC = re.compile(
     r"(?i)(n|(number of |num |no\.? of )?(samples|observations|requests)|sample (size|count)"
     r"|sd|std?\.? ?dev\.?|standard deviation|variance|iqr|mad|mdev|range|jitter):?"
 )
@@ -62,79 +62,128 @@ _STATISTIC_IN_LABEL = re.compile(
     r"\b(mean|avg|average|median|min|minimum|max|maximum|std?dev|percentile"
     r"|p(?=50\b|9[059]))(?![a-z])"
 )
-_NOT_BY_CHANCE = 8  # from this many rows on, a pattern in a column is taken for a fact
-_LARGE = 100  # counts of this size rarely repeat
-
-_Numbers = list[Fraction]
 
 
 class SampleColumn:
-    """A column, and the kind of weights that it may have."""
+    """A column of a table, without its heading among the cells."""
 
-    def __init__(
-        self, at: int, heading: str, cells: list[str], places: list[str], kind: str | None
-    ) -> None:
-        self.at, self.heading, self.cells, self.places = at, heading, cells, places
-        self.words, self.kind = words_of(heading), kind or kind_of(heading)
-        self.name = describe_input(heading) if heading else f"column {at + 1}"
-        self.is_per_row = (kind or self.words) in ("frequency", "freq", "weight")  # not cumulative
-        self.has_numbers, self.varies = any(map(is_time, cells)), len({*cells}) > 1
-        if self.kind in (None, "share") and _names_percentiles(cells):
-            self.kind = "percentile"
-        elif self.kind and all(cell[:1].isalpha() and not named_share(cell) for cell in cells):
-            self.kind = None
+    def __init__(self, at: int, heading: str, cells: list[str]) -> None:
+        self.at, self.heading, self.cells = at, heading, cells
+        self.words, self.name = words_of(heading), short_repr(heading or at + 1)
+        self.varies = len({*cells}) > 1
 
-    def is_bound_below(self, upper: "SampleColumn") -> bool:
-        is_first = _FIRST_OF_PAIR.search(self.words) or self.cells[1:] == upper.cells[:-1] != []
-        return bool(is_first and _SECOND_OF_PAIR.search(upper.words))
+    @cached_property
+    def has_numbers(self) -> bool:
+        return any(is_time(cell.rstrip("% ")) or RANGE.fullmatch(cell) for cell in {*self.cells})
 
-    def has_rival(self, other: "SampleColumn") -> bool:
-        """Whether two headings name a time of the same thing, as `read delay` and `read time` do.
-        Numbers that are huge or never fall say when that began.
-        """
-        (*subject, _), (*same, last) = (one.words.split() or [""] for one in (self, other))
-        is_rival = subject == same != [] and last in ("time", "duration") and other is not self
-        cells = other.cells if is_rival and not unit_in(self.heading) else []
-        numbers = [float(cell) for cell in cells if re.fullmatch(r"\d{1,6}(\.\d+)?", cell)]
-        return numbers != sorted(numbers)
+    @cached_property
+    def kind(self) -> str | None:
+        """The kind of weights that the heading names, or that labels such as `p99` show."""
+        kind = kind_of(self.heading)
+        if kind in (None, "share") and _names_percentiles(self.cells):
+            return "percentile"
+        is_text = (cell[:1].isalpha() and not named_share(cell) for cell in self.cells)
+        return None if all(is_text) else kind
 
-    def has_shares(self) -> bool:
-        last = self.words.rpartition(" ")[2]
-        return kind_of(last) == "share" or last.endswith("cdf") or "%" in "".join(self.cells)
 
-    def numbers(self) -> _Numbers:
-        cells = [cell.rstrip("% ") for cell in self.cells]
-        is_count = not self.has_shares() and not any(cell.startswith("0.") for cell in cells)
-        number = partial(TimeFormat(cells, ()).number, is_count=is_count)
-        return list(map(number, cells, self.places))
+def time_columns(columns: list[SampleColumn], keys: SampleKeys, where: str) -> list[SampleColumn]:
+    """Return the column with the times, or the two with the lower and upper bounds of buckets."""
+    header = [one.heading for one in columns]
+    named, (weights, _) = keys.column_in(header, where), keys.weights_in(header, where)
+    rest = [one for one in columns if one.at != weights and (one.has_numbers or _is_timed(one))]
+    plain = [one for one in rest if not kind_of(one.heading)]
+    is_histogram = keys.weights != "none" and (weights is not None or len(plain) < len(rest))
+    for low, high in pairwise(plain) if is_histogram else ():
+        timed = {one.at for one in plain if says_time(one.heading)} if named is None else {named}
+        is_pair = _FIRST_OF_PAIR.search(low.words) and _SECOND_OF_PAIR.search(high.words)
+        if is_pair and timed <= {low.at, high.at}:  # unlike the nodes in `from,to,delay,count`
+            return [low, high]
+    if named is not None:
+        return [columns[named]]
+    found = _likely_times(plain, is_histogram=is_histogram) if rest[1:] else rest or columns
+    if len(found) != 1 or found[0].kind in ("percentile", "cumulative"):
+        message = (
+            f"{where}: cannot tell which of the columns {list_columns(header)} has the times: "
+            "set `column`"
+        )
+        raise ScenarioError(message)
+    return found
 
-    def percentiles(self, times: _Numbers) -> list[tuple[Fraction, Fraction]]:
-        """Return the times with their shares, without rows such as `mean`."""
-        form, named, numbered = TimeFormat(self.cells, ()), [], []
-        for place, cell, time in zip(self.places, self.cells, times, strict=True):
-            if (share := named_share(cell)) is not None:
-                named.append((time, share))
-            elif not (STATISTIC.fullmatch(cell) or _OTHER_STATISTIC.fullmatch(cell)):
-                numbered.append((time, form.number(cell, place)))
-        whole = 100 if any(number > 1 for _, number in numbered) else 1
-        return [*named, *((time, number / whole) for time, number in numbered)]
 
-    def can_weigh(self, times: _Numbers) -> bool:
-        """Whether these can be the weights of a histogram, and no further column of a log."""
-        if not all(is_time(cell.rstrip("% ")) for cell in self.cells) or {*self.cells} == {"0"}:
-            return is_in_order(times)  # then it is a damaged histogram, which is refused
-        numbers, has_repeats = self.numbers(), len({*times}) < len(times)
-        if self.kind in ("share", "cumulative"):
-            fits = adds_up(numbers) if self.kind == "share" else is_in_order(times)
-            return fits or (self.varies and not has_repeats and never_falls(times, numbers))
-        if not self.varies or (_is_numbering(numbers) and not self.is_per_row):
-            return False
-        is_odd = min(numbers) >= (1 if any(number % 1 for number in numbers) else _LARGE)
-        is_mixed = len(times) >= _NOT_BY_CHANCE and not (_is_sorted(times) or _is_sorted(numbers))
-        if is_mixed and (has_repeats or (is_odd and self.kind == "other count")):
-            return False
-        is_plain = self.words == "count" and is_in_order(times)
-        return is_plain or not (is_odd and 2 * len({*numbers}) < len(numbers))  # as radio channels
+def _is_timed(column: SampleColumn) -> bool:
+    return bool(unit_in(column.heading)) or says_round_trip(column.heading)
+
+
+def _likely_times(columns: list[SampleColumn], *, is_histogram: bool) -> list[SampleColumn]:
+    """Return the columns whose headings have the best claim to the times."""
+    columns = [one for one in columns if _LATENCY.search(one.words) or not _is_aside(one)]
+    timed = [one for one in columns if says_time(one.heading)]
+    plain = [one for one in timed if not OF_LOG.search(one.words)]  # `time_s` may be a timestamp
+    if is_histogram:  # a second column of times may be the other bound of the buckets
+        return plain or timed or columns
+    # `read time` beside `read delay` may be the whole duration, or the time of day.
+    latencies = [one for one in timed if _LATENCY.search(one.words)]
+    subjects = {one.words.rpartition(" ")[0] for one in latencies if not unit_in(one.heading)}
+    rivals = {f"{subject} {word}" for subject in subjects for word in ("time", "duration")}
+    latencies += [one for one in timed if one.words in rivals]
+    with_unit = [one for one in plain if unit_in(one.heading)]
+    named = [one for one in timed if re.search("ping|sync|duration|time", one.words)]
+    return latencies or with_unit or (named if {*named} <= {*plain} else []) or columns
+
+
+def _is_aside(column: SampleColumn) -> bool:
+    """Whether a heading names something other than a latency. `time` can name either."""
+    is_log = OF_LOG.search(column.words.removeprefix("time "))
+    return column.words != "time" and bool(
+        is_log or UNRELATED.search(column.words) or _is_index(column)
+    )
+
+
+def _is_index(column: SampleColumn) -> bool:
+    """Whether this is the unnamed first column in which pandas and R number the rows."""
+    return not (column.at or column.heading) and all(map(str.isdecimal, column.cells))
+
+
+def weight_column(
+    columns: list[SampleColumn], times: list[SampleColumn], keys: SampleKeys, where: str
+) -> tuple[SampleColumn, str] | None:
+    """Return the column with the weights and their kind, or None if each row is one sample."""
+    header = [one.heading for one in columns]
+    if keys.weights:
+        at, kind = keys.weights_in(header, where)
+        return None if at is None else (columns[at], kind or columns[at].kind or "count")
+    others = [one for one in columns if one not in times]
+    is_log = any(OF_LOG.search(one.words) and one.varies for one in others) and not are_bounds(
+        times
+    )
+    for kind in ["percentile"] if is_log else WEIGHTS:
+        if found := [one for one in others if one.kind == kind]:
+            if found[1:] or (kind == "unclear" and not are_bounds(times)):
+                reject_weights(found[0], header, where)
+            return found[0], kind
+    return None
+
+
+def unexplained_columns(others: list[SampleColumn]) -> list[SampleColumn]:
+    """Return the columns of numbers that could be weights under a heading that is not listed."""
+    if any(OF_LOG.search(one.words) and one.varies for one in others):
+        return []
+    unknown = (one for one in others if not (says_time(one.heading) or _is_aside(one)))
+    return [one for one in unknown if one.varies and one.has_numbers]
+
+
+def reject_weights(column: SampleColumn, header: list[str], where: str) -> NoReturn:
+    message = (
+        f"{where}: cannot tell whether column {column.name} holds weights (the columns are "
+        f'{list_columns(header)}): set `weights` to the column that does, or to "none"'
+    )
+    raise ScenarioError(message)
+
+
+def are_bounds(times: list[SampleColumn]) -> bool:
+    """Whether the columns with the times hold the bounds of buckets."""
+    first_cell = "".join(times[0].cells[:1])
+    return bool(times[1:] or UPPER_BOUND.search(times[0].words) or RANGE.fullmatch(first_cell))
 
 
 def _names_percentiles(cells: list[str]) -> bool:
@@ -152,7 +201,7 @@ def _has_two_statistics(cells: list[str]) -> bool:
     """Whether one label is a usual statistic, and another label is any statistic."""
     labels = [cell.partition(" (")[0] for cell in cells]  # without a unit
     usual = [one for one in labels if STATISTIC.fullmatch(one) or _TYPICAL.fullmatch(one)]
-    others = [one for one in labels if _OTHER_STATISTIC.fullmatch(one)]
+    others = [one for one in labels if OTHER_STATISTIC.fullmatch(one)]
     return bool(usual) and len(usual) + len(others) > 1
 
 
@@ -176,6 +225,8 @@ def words_of(heading: str) -> str:
 
 def kind_of(heading: str) -> str | None:
     """Return the kind of weights that a heading names, also as `cumulative count` or `count %`."""
+    if unit_in(heading):  # `ping (s)` is not `pings`
+        return None
     name = words_of(heading).replace(" ", "").replace("counts", "count")
     if name not in _KINDS and re.sub("^cumulative|^cum|cumulative$", "", name) in _KINDS:
         return "cumulative"
@@ -196,31 +247,3 @@ def named_share(text: str) -> Fraction | None:
         return None
     percent = ".".join(filter(None, found.groups()))
     return Fraction(_ENDS.get(percent, re.sub("[,_]", ".", percent))) / 100
-
-
-def _is_numbering(numbers: _Numbers) -> bool:
-    """Whether numbers rise in small steps or, also after sorting them, mostly by the same step."""
-    steps = Counter(b - a for a, b in pairwise(numbers))
-    if min(steps) >= 1 and numbers[-1] - numbers[0] < 3 * len(numbers):
-        return True
-    steps |= Counter(b - a for a, b in pairwise(sorted(numbers)))
-    most = max((count for step, count in steps.items() if step), default=0)
-    return len(numbers) >= _NOT_BY_CHANCE and 2 * most > len(numbers)
-
-
-def _is_sorted(values: _Numbers) -> bool:
-    """Whether the values rise or fall, also if they start again in a few rows."""
-    rises = [a < b for a, b in pairwise(values) if a != b]
-    return 4 * min(rises.count(True), rises.count(False)) <= len(rises)
-
-
-def is_in_order(times: _Numbers) -> bool:
-    return all(a < b for a, b in pairwise(times)) or all(a > b for a, b in pairwise(times))
-
-
-def never_falls(times: _Numbers, numbers: _Numbers) -> bool:
-    return all(a[1] <= b[1] for a, b in pairwise(sorted(zip(times, numbers, strict=True))))
-
-
-def adds_up(shares: _Numbers) -> bool:
-    return any(50 * abs(sum(shares, Fraction(0)) - whole) <= whole for whole in (1, 100))

@@ -4,30 +4,34 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 from fractions import Fraction
-from itertools import islice
+from itertools import islice, product
 from pathlib import Path
 
-from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import UNITS_US, require_measured
 from paxos_des.scenario.measured.disk_tools import disk_times, fio_quantiles
-from paxos_des.scenario.measured.distributions import delay_of_counts, require_few_samples
+from paxos_des.scenario.measured.distributions import (
+    delay_of_counts,
+    report_lost_pings,
+    require_few_samples,
+)
 from paxos_des.scenario.measured.prometheus import prometheus_delay
 from paxos_des.scenario.measured.sample_delay import table_delay
 from paxos_des.scenario.measured.sample_table import SAMPLES_ALLOWED, read_table
-from paxos_des.scenario.sample_keys import Measured, SampleKeys
+from paxos_des.scenario.sample_keys import SampleKeys
 from paxos_des.sim.delays import SAMPLES_MAX, Empirical, Quantiles
 from paxos_des.support.files import short_path
-from paxos_des.support.text import DATA_BYTES_MAX, decode_text, numbered_lines, warn_about_input
+from paxos_des.support.text import DATA_BYTES_MAX, numbered_lines, warn_about_input
 
 _MILLISECONDS = [
-    decode_text(word.encode(code_page), "", ScenarioError, any_code_page=True)
+    word.encode(code_page).decode(read_as, "replace")
     for word, code_pages in {
         "мс": ("cp866", "cp1251"), "毫秒": ("gbk", "big5"),
         "ミリ秒": ("cp932",), "밀리초": (), "მწმ": (),
     }.items()
-    for code_page in ("utf-8", *code_pages)
+    for code_page, read_as in (("utf-8", "utf-8"), *product(code_pages, ("cp1252", "latin-1")))
 ]  # fmt: skip
+"""The unit in other scripts, also as it appears when a console's code page is misread."""
 _NUMBER = r"[0-9]{1,10}(?:[.,][0-9]{0,18})?"
 _UNIT = rf"(?:{'|'.join(UNITS_US)})(?![a-z=])|{'|'.join(map(re.escape, _MILLISECONDS))}"
 _PING = re.compile(
@@ -59,20 +63,16 @@ _BUCKET_OR_STATISTIC = re.compile(
     re.IGNORECASE,
 )
 """`<=2ms,900` and `p99=20ms` only look like replies."""
-_NO_REPLY = "single times, or a table with the header 'le_ms,count' or 'percentile,delay_ms'"
+_NO_REPLY = "single times, or a table with the header 'upper_ms,count' or 'percentile,delay_ms'"
 _ROW = re.compile(r'(?:^|[,;|\t])[ "]*+\d{1,9}(?:\.\d++)?[ "]*+(?:[mun]?s)?\s*+$')
 """A line of a list or a table, which `ping` does not print."""
 
+_SEQUENCE_NUMBER = re.compile(r"(?:seq=|: \[)(\d{1,9})")
+_LOSS_IN_SUMMARY = re.compile(r"[ (](\d{1,3}(?:[.,]\d{1,9})?) ?%(?!\w)")
+_UNANSWERED = re.compile(r"(?i)timed out|timeout for|unreachable")
+
 _Times = list[tuple[Fraction, int]]
 """Times in microseconds, and how often each was measured."""
-
-
-def read_samples(path: Path, measured: Measured | None) -> tuple[int, ...]:
-    """Return the one-way times of a file, in microseconds."""
-    delay = read_delay(SampleKeys("samples", str(path), measured), is_link=True)
-    if isinstance(delay, Quantiles):
-        raise ScenarioError(mismatch(f"file {short_path(path)}", "single times", "quantiles"))
-    return delay.delays_us
 
 
 def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
@@ -91,19 +91,33 @@ def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
             parse.reject("measured", keys.measured, "'one-way' for a report of fio")
         return quantiles
     of_disk = disk_times(text, path.name, where)
-    may_be_ping = not keys.column or _SURE_REPLY.search(text)
+    may_be_ping = not keys.column or _REPLY.match(text, max(text.find("ttl="), 0))
     times = of_disk or _of_fping(text, where) or (may_be_ping and _of_ping(text, where))
     if not times:
         return table_delay(read_table(text, keys, where), text, is_link=is_link)
     keys.refuse(where, "the output of a tool", "column", "unit", "weights")
-    ways = 2 if keys.are_round_trips(by_default=is_link and not of_disk) else 1
-    if ways > 1 and not keys.measured and not _OF_PING.search(text):
-        warn_about_input(f"{where}: took the times as round trips; to be sure, set `measured`")
+    if of_disk or not is_link:
+        ways = keys.ways(["one-way"], where)
+    else:
+        ways = keys.ways(["round-trip"] if _OF_PING.search(text) else [], f"{where}: the times")
+        report_lost_pings(_lost_share(text, sum(count for _, count in times)), ways, where)
     return delay_of_counts([(time_us / ways, count) for time_us, count in times], where)
 
 
+def _lost_share(text: str, replies: int) -> float:
+    """Return the share of pings that were lost, according to the summary. A file without one may
+    still show them as gaps in the sequence numbers, or as lines without a time.
+    """
+    if percents := _LOSS_IN_SUMMARY.findall(text):
+        return float(percents[-1].replace(",", ".")) / 100
+    numbers = {int(number) for number in _SEQUENCE_NUMBER.findall(text)}
+    sent = max(numbers) - min(numbers) + 1 if numbers else 0
+    dashes = sum(listed.count("-") for _, listed in _FPING_SUMMARY.findall(text))
+    return 1 - replies / max(sent, replies + len(_UNANSWERED.findall(text)) + dashes)
+
+
 def _of_ping(text: str, where: str) -> _Times:
-    if "=" not in text and "<" not in text:
+    if ("=" not in text and "<" not in text) or not _PING.search(text):
         return []
     require_few_samples(text.count(" time=") - text.count("!)"), where)  # much sooner than parsing
     replies = Counter(islice(_replies(text, where), SAMPLES_MAX + 1))
@@ -136,19 +150,14 @@ def _replies(text: str, where: str) -> Iterator[tuple[str, str, str]]:
                 yield found[0]
         elif _REPLY.search(line):
             parse.reject(f"{where}, line {number}", line.strip(), SAMPLES_ALLOWED)
-        elif _ROW.search(line) and not (is_sure and line[0].isspace()):  # as below `ping -T`
+        elif _ROW.search(line):
             rows.append((number, line.strip()))
     senders = list(filter(None, map(_SENDER.match, heads)))
     for part in ("address", "name"):
         _require_one_host({one[part].rstrip(":,") for one in senders if one[part]}, where)
-    if 0 < replies < len(rows) and not is_sure:
+    if replies and rows and not is_sure:
         allowed = "a reply of ping: if this is a table, name its `column`"
         parse.reject(f"{where}, line {rows[0][0]}", rows[0][1], allowed)
-    if replies and rows:
-        warn_about_input(
-            f"{where}: took the replies of ping, and ignored line {rows[0][0]}, which has "
-            f"other numbers (lines like it: {len(rows):,}); for a table, name its `column`"
-        )
 
 
 def _require_one_host(hosts: set[str], where: str) -> None:

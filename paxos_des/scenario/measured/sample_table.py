@@ -10,7 +10,16 @@ from typing import NamedTuple, NoReturn
 
 from paxos_des.names import fold_name
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.cells import UNITS_US, TableRow, is_gap, is_time, split_rows
+from paxos_des.scenario.measured.cells import (
+    UNITS_US,
+    TableRow,
+    in_line,
+    is_gap,
+    is_infinite,
+    is_time,
+    split_rows,
+    unit_in,
+)
 from paxos_des.scenario.measured.distributions import require_few_samples
 from paxos_des.scenario.measured.sample_columns import (
     SampleColumn,
@@ -21,10 +30,10 @@ from paxos_des.scenario.measured.sample_columns import (
 )
 from paxos_des.scenario.sample_keys import SampleKeys
 from paxos_des.sim.delays import SAMPLES_MAX
-from paxos_des.support.text import numbered_lines, warn_about_input
+from paxos_des.support.text import numbered_lines
 
 SAMPLES_ALLOWED = (
-    "a time in ms, such as 12.3, or the output of ping, fping, ioping, fio, strace -T or Prometheus"
+    "a time, such as 12.3ms, or the output of ping, fping, ioping, fio, strace -T or Prometheus"
 )
 AS_QUANTILES = 'write its percentiles as a delay such as "quantiles 0:1ms 0.5:2ms 0.99:9ms 1:20ms"'
 _SEPARATOR = re.compile(r"[;\t|]|(?<!\d),|,(?!\d)")  # but no decimal comma
@@ -34,6 +43,8 @@ _SPACED_CELLS = (
     r"\S+(?: \S+)*",
 )
 """A cell between spaces: a word with its unit, a word, or all words up to two spaces."""
+_TIME_LABEL = re.compile(r"time=(?<![^\n,;|\t\"]time=)(?=\d)")
+"""The start of a cell that was cut from the output of `ping`: `time=28.6`."""
 _IF_TWO = 'for two columns, set `column` or `weights` to 2; for one, only `weights` to "none"'
 
 _Lines = list[tuple[int, str]]
@@ -49,28 +60,29 @@ class SampleTable(NamedTuple):
     where: str
 
     def columns(self) -> list[SampleColumn]:
-        places = [f"{self.where}, line {row.line}" for row in self.body]
-        kinds = dict([self.keys.weights_in(self.header.cells, self.where)])
         return [
-            SampleColumn(at, heading, [row.at(at) for row in self.body], places, kinds.get(at))
+            SampleColumn(at, heading, [row.at(at) for row in self.body])
             for at, heading in enumerate(self.header.cells)
         ]
 
+    def place(self, row: TableRow) -> str:
+        return in_line(self.where, row.line)
+
     def reject(self, row: TableRow, found: object, allowed: str) -> NoReturn:
-        parse.reject(f"{self.where}, line {row.line}" if row.line else self.where, found, allowed)
+        parse.reject(self.place(row), found, allowed)
 
 
 def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
-    lines = list(islice(numbered_lines(text), SAMPLES_MAX + 2))
+    lines = list(islice(numbered_lines(_TIME_LABEL.sub("", text)), SAMPLES_MAX + 2))
     require_few_samples(len(lines) - 1, where)
     lines[1:2] = [one for one in lines[1:2] if not re.fullmatch("-{3,}", one[1].strip())]
     cells = [(at, cell) for at, line in lines if (cell := line.strip(' \t\xa0;"').rstrip('",'))]
-    start = next((at for at, (_, cell) in enumerate(cells) if is_time(cell)), len(cells))
+    start = next((at for at, (_, cell) in enumerate(cells) if _is_sample(cell)), len(cells))
     if cells[1:] and cells[0][1] == "0":  # pandas calls a column without a name so
         start += keys.column == "0"
         if not (keys.column or keys.weights) and "." in cells[1][1]:
-            advice = 'set `column` to "0" if it is a heading, or else to 1'
-            warn_about_input(f"{where}: took line {cells[0][0]} as a time; {advice}")
+            advice = 'set `column` to "0" if this line is one, or else to 1'
+            parse.reject(f"{where}, line {cells[0][0]}", "0", f"a heading: {advice}")
     (*titles, (line, heading)), body = cells[:start] or [(0, "")], cells[start:]
     is_named = isinstance(keys.column, str) and fold_name(keys.column) == fold_name(heading)
     above = [
@@ -84,40 +96,37 @@ def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
     gaps = ((at, cell) for at, cell in body if not cell[-1].isdigit() and is_gap(cell))
     for number, cell in above or gaps:
         parse.reject(f"{where}, line {number}", cell, SAMPLES_ALLOWED)
-    if re.search(r"\d", heading) and not is_named:
-        warn_about_input(f"{where}: took line {line} as a heading; if it is, name it with `column`")
-    if not is_named and (keys.column or not keys.weights):
-        _check_one_column(heading, lines[-len(body) :], keys, where)
+    if not (is_named or keys.weights or (unit_in(heading) and "," in lines[-1][1])):
+        _require_one_column(lines[-len(body) :], where)
     rows = [TableRow(number, [cell]) for number, cell in body]
     return SampleTable([title for _, title in titles], TableRow(line, [heading]), rows, keys, where)
+
+
+def _is_sample(cell: str) -> bool:
+    return is_time(cell) or is_infinite(cell)
 
 
 def _has_columns(heading: str, body: _Lines, keys: SampleKeys) -> bool:
     """Whether `7,12` and `7 120` are two numbers, because the header or the keys say so."""
     if "," in heading or (keys.need_columns() and not heading):
-        return keys.need_columns() or "," in body[-1][1]
+        return keys.need_columns() or "," in body[0][1] + body[-1][1]
     is_known = re.search(r"(?i)\t|seq", heading) or any(map(kind_of, heading.split()))
     are_pairs = all(re.match(r'[\s"]*[\d.,]+[\s"]+\d', line) for _, line in body)
     are_times = (is_time(line.strip('"; ')) for _, line in body)
     return are_pairs and bool(keys.need_columns() or is_known or not all(are_times))
 
 
-def _check_one_column(heading: str, lines: _Lines, keys: SampleKeys, where: str) -> None:
-    """Report numbers such as `7,12` whose left parts may be row numbers or a histogram's times."""
+def _require_one_column(lines: _Lines, where: str) -> None:
+    """Refuse numbers such as `7,12` whose left parts may be row numbers or a histogram's times."""
     lefts = [int(one[1]) for _, line in lines if (one := re.match(r"\s*(\d{1,15})(,| +)\d", line))]
-    if not 1 < len(lefts) == len(lines):
-        return
-    steps = {following - left for left, following in pairwise(lefts)}
-    if steps == {1} and re.match(r"\s*[01],", lines[0][1]):
+    if 1 < len(lefts) == len(lines) and all(left < after for left, after in pairwise(lefts)):
         parse.reject(f"{where}, line {lines[0][0]}", lines[0][1], f"decimal points: {_IF_TWO}")
-    if min(steps) > 0 or (not heading and (keys.column or len({*lefts}) == len(lefts))):
-        warn_about_input(f"{where}: took each line as one time; {_IF_TWO}")
 
 
 def _of_rows(lines: _Lines, keys: SampleKeys, where: str) -> SampleTable:
     spaced = _split_at_spaces(lines, keys, where)
     rows = spaced or split_rows(lines, where)
-    start = next((at for at, row in enumerate(rows) if any(map(is_time, row.cells))), 0)
+    start = next((at for at, row in enumerate(rows) if any(map(_is_sample, row.cells))), 0)
     is_named = rows and keys.column in rows[0].cells and not re.match("[1-9]", str(keys.column))
     if rows and not start and (is_named or rows[0].cells == ["", "0"]):
         start = 1  # a header with a number, as pandas' `delay,0`
