@@ -320,7 +320,7 @@ def test_rows_of_single_times_are_equally_likely(read, text):
         ("delay_ms,size\n1,90\n2,6\n3,4\n", "'size'.*`weights`"),
         ("delay,percent\n1,60\n2,20\n3,5\n", "'percent'.*`weights`"),
         (",delay\n0.5,1\n0.9,2\n0.99,3\n", "column 1.*`weights`"),
-        ("delay_ms,size\n<1,3\n<2,1\n<3,2\n", "line 2: .*'<1'.*'delay_ms'"),
+        ("delay_ms,size\n<1,3\n<2,1\n<3,2\n", "line 2: .*'delay_ms'.*'<1'"),
         ("time=2 ms\ntime=4 ms\n12.5\ntime=6 ms\n", "line 3: expected a reply"),
         ("01,0\n02,0\n03,0\n", "`column` or `weights`"),
     ],

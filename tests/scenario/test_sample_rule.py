@@ -136,6 +136,7 @@ def test_a_single_row_that_may_be_a_summary_needs_the_key(read):
         ("1,12\n2,15\n3,11\n", "`column` or `weights`"),
         ("seq rtt ttl\n1 12 56\n2 13 56\n3 56\n", "line 4: "),
         ("Results of test\nsent 100 packets\n", "line 1: .*`column`"),
+        ("rtt_ms\nabout 12.5\n13\n", "line 2: "),
         ("delay\n-5\n3\n", "line 2: "),
         ("seq,delay\n1,2\n2,-inf\n", "line 3: "),
     ],

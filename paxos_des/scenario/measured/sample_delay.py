@@ -139,7 +139,8 @@ class _Times:
         lacks_unit = False
         for cell, row in times.items():
             if not is_time(cell):
-                table.reject(row, cell, f"{SAMPLES_ALLOWED}: correct column {self.column.name}")
+                in_column = f"a time in column {self.column.name}, such as 12.3"
+                table.reject(row, cell, in_column if self.column.heading else SAMPLES_ALLOWED)
             own_unit = cells.unit_of(cell)
             if given and own_unit and UNITS_US[own_unit] != UNITS_US[given]:
                 table.reject(row, cell, f"a time in {given}: omit `unit`")

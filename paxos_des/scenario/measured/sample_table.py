@@ -94,6 +94,8 @@ def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
     if are_rows or (body and not is_named and _has_columns(heading, lines[-len(body) :], keys)):
         return _of_rows(lines, keys, where)
     gaps = ((at, cell) for at, cell in body if not cell[-1].isdigit() and is_gap(cell))
+    if titles and says_time(titles[-1][1]) and re.search(r"\s[\d.,]+$", heading) and not is_named:
+        above.append((line, heading))  # `about 12.5` below the real heading
     for number, cell in above or gaps:
         parse.reject(f"{where}, line {number}", cell, SAMPLES_ALLOWED)
     if not (is_named or keys.weights or (unit_in(heading) and "," in lines[-1][1])):
