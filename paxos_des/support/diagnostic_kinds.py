@@ -136,7 +136,7 @@ KINDS: Mapping[str, Kind] = {
         "Set the value explicitly.", category=InputWarning,
     ),
     "usage": Kind(
-        "A name is deprecated, or an HTML report is very large.", "Follow the message's advice.",
+        "A file is from version 0.1, or an HTML report is very large.", "Follow the message's advice.",
         category=InputWarning,
     ),
 }  # fmt: skip

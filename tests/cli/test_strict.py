@@ -1,4 +1,4 @@
-"""`fuzz --strict` fails a build on findings that the default exit code ignores."""
+"""`fuzz --strict` fails a build on serious advice."""
 
 import json
 
@@ -59,7 +59,8 @@ def test_only_strict_mode_fails_on_advisory_findings(protocol, options, expected
     code, printed, _ = search(protocol, *options, "--strict")
 
     assert code == expected
-    assert reason in printed.splitlines()[-1]
+    assert reason in printed
+    assert ("With --strict" in printed) == bool(expected)
     assert search(protocol, *options)[0] == 0
 
 

@@ -111,9 +111,9 @@ MISTAKES = {
     "ignored-result": Mistake(on_start("self.learned(99, self.name)")),
     "biased-measurement": Mistake(keys={"delay": "400ms", "requests": 100}),
     "hidden-state": Mistake(
-        on_start("self.set_timer('late', 1 + next(COUNTER) / 1000)"),
+        on_start("self.set_timer('late', 1 + next(COUNTER) / 1000)")
+        + "def on_timer(self, name):\n    pass",
         top="COUNTER = itertools.count(1)",
     ),
-    "input-assumption": Mistake(keys={"delay": {"kind": "samples", "file": "delays.csv"}}),
-    "usage": Mistake(keys={"values": 2, "requests": None}),
+    "input-assumption": Mistake(keys={"values": 2, "requests": None}),
 }  # fmt: skip

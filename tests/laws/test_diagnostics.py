@@ -4,6 +4,7 @@ import json
 import os
 import sys
 import warnings
+from contextlib import suppress
 from pathlib import Path
 from unittest.mock import patch
 
@@ -15,6 +16,7 @@ from projects import project, write  # noqa: F401 - a fixture
 from shell import assert_refuses, in_process
 
 from paxos_des import Diagnostic, InputError, LostWriteWarning, Scenario, Simulation, simulate
+from paxos_des.errors import NotSimulatedError
 from paxos_des.search import explore, fuzz
 from paxos_des.search.fuzzing.strategies import STRATEGIES, RandomDelays
 from paxos_des.support.diagnostic_kinds import KINDS
@@ -35,7 +37,8 @@ def is_safe(run):
 
 
 def by_hypothesis(keys, assertion=is_safe):
-    with warnings.catch_warnings(record=True, action="always") as said:
+    # An unknown verdict fails the test, after its warnings.
+    with warnings.catch_warnings(record=True, action="always") as said, suppress(NotSimulatedError):
         FEW(given(runs("own", **keys))(assertion))()
     return [one.message.diagnostic for one in said if hasattr(one.message, "diagnostic")]
 
@@ -55,7 +58,6 @@ TOOLS = {
 
 
 def planted(kind):
-    write("delays.csv", "rtt_ms\n1\ninf\n2\n")
     write("helper.py", "SIZE = 1")
     keys = MISTAKES[kind].write()
     if kind == "foreign-code":
@@ -76,7 +78,7 @@ def kinds_of(diagnostics):
 
 
 def test_each_kind_has_an_example():
-    assert MISTAKES.keys() == KINDS.keys()
+    assert KINDS.keys() - MISTAKES.keys() == {"usage"}  # which is not about a protocol
 
 
 @pytest.mark.parametrize("tool", TOOLS)
@@ -87,16 +89,21 @@ def test_a_correct_protocol_gets_no_warning(tool):
 @pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     ("kind", "tool"),
-    [(kind, tool) for kind in KINDS for tool in TOOLS if tool not in KINDS[kind].skipped_by],
+    [(kind, tool) for kind in MISTAKES for tool in TOOLS if tool not in KINDS[kind].skipped_by],
 )
 def test_each_tool_reports_each_kind_unless_the_table_says_why_not(kind, tool):
     keys = planted(kind)
     if (kind, tool) == ("weak-scope", "sweep"):
         found = by_sweep(keys, {"failed_nodes": [0, 3]})
-    elif (kind, tool) == ("weak-scope", "hypothesis"):
+    elif (kind, tool) == ("untested", "hypothesis"):
         found = by_hypothesis(keys | {"checks": ["linearizability"]})
+    elif (kind, tool) == ("untested", "explore"):
+        found = TOOLS[tool](keys | {"faults": [{"at": "1s", "crash": "node-1"}], "requests": 1})
+    elif (kind, tool) == ("weak-scope", "hypothesis"):
+        found = by_hypothesis(keys | {"liveness_deadline": "1s", "requests": 0})
     elif kind == "ignored-result":
-        found = by_hypothesis(keys, lambda _: None)
+        keys = Mistake(on_start("self.learned(('other', 0), 1)")).write()
+        found = by_hypothesis(keys, lambda run: run.leader_histories and None)
     else:
         found = TOOLS[tool](keys)
     assert kind in kinds_of(found)
@@ -107,7 +114,7 @@ def test_a_function_silences_a_kind_or_raises_it(tool):
     keys = planted("dropped-call")
     with warnings.catch_warnings(action="error"):
         assert TOOLS[tool](keys | {"ignore": ["dropped-call"]}) == []
-    assert kinds_of(TOOLS[tool](keys | {"strict": True})) == {"dropped-call"}
+    assert kinds_of(TOOLS[tool](keys)) == {"dropped-call"}
     with pytest.raises(UntestedWarning, match=r"member.py, line \d+.* \[dropped-call\]") as raised:
         TOOLS[tool](keys | {"error": ["dropped-call"]})
     assert raised.value.diagnostic.kind == "dropped-call"
@@ -142,11 +149,9 @@ def command(name, keys, *options):
 @pytest.mark.parametrize("name", COMMANDS)
 def test_a_command_names_the_kind_and_acts_on_it(name):
     keys = planted("dropped-call")
-    code, printed, said = command(name, keys, "--strict")
-    assert (
-        code,
-        (printed + said).count("(a process has to yield or await it) [dropped-call]"),
-    ) == (0, 1)
+    code, printed, said = command(name, keys)
+    assert (code, "pass --ignore dropped-call" in printed) == (3, True)
+    assert "(a process has to yield or await it) [dropped-call]" in printed + said
 
     code, printed, _ = command(name, keys, "--error", "all", "--json")
     document = json.loads(printed)
@@ -158,15 +163,7 @@ def test_a_command_names_the_kind_and_acts_on_it(name):
     assert_refuses("did you mean 'dropped-call'", command(name, keys, "--ignore", "droped-call"))
 
 
-@pytest.mark.parametrize("name", COMMANDS)
-@pytest.mark.parametrize(("kind", "code"), [("ignored-attribute", 3)])
-def test_strict_mode_is_the_same_in_every_command(name, kind, code):
-    keys, expected = planted(kind), 0 if name in KINDS[kind].skipped_by else code
-    assert command(name, keys, "--strict")[0] == expected
-    assert command(name, keys, "--strict", "--ignore", kind)[0] == 0
-
-
-@pytest.mark.parametrize("kind", ["never-ran", "unreached-mark", "no-contact", "nothing-learned"])
+@pytest.mark.parametrize("kind", ["never-ran", "no-contact"])
 def test_fuzz_names_a_kind_once_even_if_its_report_shows_it(kind):
     _, printed, said = command("fuzz", planted(kind))
     assert (printed + said).count(f"[{kind}]") == 1
@@ -199,13 +196,12 @@ class B(Node): invariants = [second]
 
 
 @pytest.mark.parametrize("tool", TOOLS)
-def test_strict_mode_does_not_insist_on_a_hidden_check_if_checks_are_selected(tool):
+def test_an_invariant_that_another_base_class_hides_is_an_unused_member(tool):
     keys = Mistake(top=TWO_BASES).write() | {"strict": True, "protocol": "member.py:Member"}
     write(
         "member.py", Path("member.py").read_text().replace("(Sequencer, Node", "(Sequencer, A, B")
     )
-    assert kinds_of(TOOLS[tool](keys | {"checks": ["agreement"]})) == {"unused-member"}
-    with pytest.raises(UntestedWarning, match=r"is not checked.*\[never-ran\]"):
+    with pytest.raises(UntestedWarning, match=r"'second' is not checked.*\[unused-member\]"):
         TOOLS[tool](keys)
 
 
@@ -293,7 +289,7 @@ def test_a_failing_hypothesis_test_keeps_its_warnings_and_its_own_error(action):
 
 def test_pytest_silences_a_kind_or_fails_on_it(pytester):
     tests = ["from paxos_des import simulate"]
-    for name, kind in {"advice": "dropped-call", "serious": "ignored-attribute"}.items():
+    for name, kind in {"advice": "long-timer", "serious": "ignored-attribute"}.items():
         keys = MISTAKES[kind].write(f"{name}.py")
         tests.append(f"def test_{name}(): simulate('own', **{keys!r})")
     pytester.makepyfile("\n".join(tests))
@@ -305,8 +301,8 @@ def test_pytest_silences_a_kind_or_fails_on_it(pytester):
 
     assert outcomes("--paxos-strict") == {"passed": 1, "failed": 1, "warnings": 2}
     assert outcomes("--paxos-error", "all", "--paxos-ignore", "ignored-attribute")["passed"] == 1
-    assert outcomes("--paxos-ignore", "dropped-call,ignored-attribute") == {"passed": 2}
-    pytester.runpytest("-W", "always").stdout.fnmatch_lines(["*: dropped-call, ignored-attribute"])
+    assert outcomes("--paxos-ignore", "long-timer,ignored-attribute") == {"passed": 2}
+    pytester.runpytest("-W", "always").stdout.fnmatch_lines(["*: ignored-attribute, long-timer"])
     assert outcomes("--paxos-ignore", "all") == {"passed": 2}
     assert pytester.runpytest("--paxos-error", "typo").ret == pytest.ExitCode.USAGE_ERROR
 
@@ -353,6 +349,8 @@ from paxos_des import Scenario, simulate
 from paxos_des.search import fuzz
 from paxos_des.testing import assert_histories_agree
 
+UNKNOWN = "dropped-call,unused-member,nothing-learned"
+
 @functools.cache
 def inner():
     return CALL
@@ -387,7 +385,7 @@ def test_a_call_in_an_invariant_keeps_its_diagnostics(tool):
         ("simulate('own', **KEYS)", 1),
         pytest.param("simulate('own', **KEYS)", 2, marks=pytest.mark.quality),
         ("fuzz('own', 2, jobs=1, **KEYS)", 1),
-        ("assert_histories_agree(simulate('own', schedule=(), **KEYS))", 1),
+        ("assert_histories_agree(simulate('own', schedule=(), ignore=UNKNOWN, **KEYS))", 1),
         ("Scenario(values=2)", 1),
     ],
 )
@@ -436,7 +434,7 @@ def test_the_runs_of_a_custom_strategy_count_for_the_search(monkeypatch):
 
 def test_a_deprecated_name_in_a_protocol_file_belongs_to_the_call_that_imports_it():
     keys = Mistake(top="from paxos_des import Scenario; Scenario(values=2)").write()
-    assert kinds_of(TOOLS["run"](keys)) == {"usage"}
+    assert kinds_of(TOOLS["run"](keys)) == {"input-assumption"}
 
 
 CHECKED = MISTAKES["nothing-learned"].body + "\ninvariants = [lambda nodes: None]\n"

@@ -49,7 +49,7 @@ def test_a_heal_is_reported_exactly_if_it_shortens_a_failure(key, recwarn):
     generator = random.Random(key)  # noqa: S311
     warnings.simplefilter("always")
     for _ in range(sized(ci=8, full=300)):
-        start, heal, length = (generator.choice(ms) for ms in ((0, 2), (1, 3, 7, 11), (4, None)))
+        start, heal, length = (generator.choice(ms) for ms in ((0, 2), (1, 3, 7, 9), (4, None)))
         keys = {key: 1, "failed_at": f"{start}ms", "failed_for": length and f"{length}ms"}
         keys["faults"] = [{"at": f"{heal}ms", "heal": "all"}]
 
