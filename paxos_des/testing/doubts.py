@@ -7,6 +7,7 @@ from paxos_des.cluster.guard.breakpoints import skipping_breakpoints
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import NotSimulatedError
+from paxos_des.sim.choices import Choice
 from paxos_des.support.diagnostic_kinds import ANY, KINDS
 from paxos_des.support.diagnostics import Diagnostic, Policy, decide, reporting, warn
 from paxos_des.testing.engine import untimed
@@ -32,9 +33,9 @@ class Repeater:
         may_repeat = run.scenario.has_user_code and run.extend is None and not run._violations
         if not (may_repeat and self.is_due(protocol, events)):
             return
-        digest = _rerun(run, run.seed).digest
+        digest = _rerun(run, run.seed, run.overrides).digest
         # The test may have undone a patch since the run, so two new runs decide.
-        if digest != run.digest and digest != _rerun(run, run.seed).digest:
+        if digest != run.digest and digest != _rerun(run, run.seed, run.overrides).digest:
             text = (
                 "a run differs when it is repeated: the protocol keeps state in a module or a "
                 "class, which all nodes share and which survives crashes (keep it in the node)"
@@ -52,8 +53,7 @@ _SINGLE_RUNS = Repeater()
 @untimed()
 @quiet_nodes()
 @skipping_breakpoints()
-def _rerun(run: Run, seed: int | None) -> Run:
-    schedule = run.overrides if run.overrides or seed is None else None
+def _rerun(run: Run, seed: int | None, schedule: tuple[Choice, ...] | None = None) -> Run:
     with reporting(is_silent=True):
         return simulate(
             run.scenario, seed=seed, schedule=schedule, checks=run.checks, ignore=run._ignored

@@ -148,6 +148,7 @@ def test_fixed_keys_are_kept_and_the_other_ones_fit_them(fixed):
         ({"protocol": Silent, "phase1": "stable"}, "only the built-in Paxos"),
         ({"protocol": Silent, "leaders": 2}, "one group, so remove leaders"),
         ({"reads": "lease", "phase1": "per-slot"}, "reads: expected log"),
+        ({"horizon": "1s", "faults": [{"at": "2s", "fail": "acceptor-0"}]}, "horizon: expected"),
     ],
 )
 def test_keys_that_no_scenario_can_have_are_refused(fixed, message):
@@ -168,9 +169,11 @@ def test_every_scenario_uses_the_replaced_class(protocol, key, values):
 
 
 def test_a_group_has_only_the_sizes_that_its_class_allows():
-    found = examples(scenarios(protocol={"odd": Odd, "plain": Silent}), 15)
+    found = examples(scenarios(protocol={"odd": Odd, "plain": Silent}), 40)
 
-    assert {tuple(map(len, one.groups.values())) for one in found} == {(3, 3), (5, 3)}
+    assert {tuple(map(len, one.groups.values())) for one in found} == {
+        (3, 3), (5, 3), (3, 4), (3, 5),
+    }  # fmt: skip
 
 
 def test_a_drawn_scenario_is_repeated_by_its_code():

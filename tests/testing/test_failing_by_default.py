@@ -212,6 +212,30 @@ def test_assert_safe_refuses_such_a_run_too(protocol):
         assert_safe(simulate("own", protocol=protocol, seed=0, **CALM))
 
 
+class DropsSecondWrite(Echo):
+    @staticmethod
+    def operations(_random, _client, number):
+        return "put", f"key-{number}", number
+
+    def learn(self, request):
+        if request.number != 1:
+            self.learned(request.number, request)
+
+
+def test_a_lost_write_fails_a_state_machine(monkeypatch):
+    monkeypatch.setattr(SafetyViolation, "details", "")
+
+    class Machine(ClusterMachine):
+        scenario = Scenario(protocol=DropsSecondWrite, requests=4, max_in_flight=1, delay="1ms")
+
+    machine = Machine()
+    machine.start({})
+    machine.advance(10_000)
+
+    with pytest.raises(SafetyViolation, match="lost-write"):
+        machine.teardown()
+
+
 def test_a_run_that_faults_leave_inconclusive_is_safe():
     lossy = Scenario(protocol=Echo, requests=1, drop=0.3, client_retries="off", horizon="1s")
     done = (simulate(lossy, seed=number) for number in range(50))

@@ -175,7 +175,7 @@ def test_nothing_of_the_simulator_is_in_the_explanation() -> None:
 
 
 def test_a_mutant_that_the_default_run_does_not_show_is_found() -> None:
-    mutant = MUTANTS["volatile-vote"]
+    mutant = MUTANTS["ballot-reuse"]
 
     assert simulate(mutant.scenario, schedule=()).verdict == "ok"
     failure_of(runs(mutant.scenario), assert_safe)
