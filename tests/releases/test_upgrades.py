@@ -4,7 +4,6 @@ In the projects `*-reach-*`, one line is marked `# the bug`. With the environmen
 `UNREACHABLE_BUG`, no run gets to it, as if the upgrade had moved it out of the search's reach.
 """
 
-import json
 import re
 import runpy
 import shlex
@@ -18,11 +17,11 @@ from shell import in_process
 from sizes import combined
 from stored_projects import in_projects, project_names
 
-from paxos_des import Scenario
-from paxos_des.search import Failure, replay_failure
+from paxos_des.search import Failure, replay_failure, shrink
 from paxos_des.search.failures.tokens import token_of
 from paxos_des.search.fixes import verdict
 from paxos_des.testing import assert_fixed
+from paxos_des.workers.made_with import made_with
 
 pytestmark = [
     pytest.mark.unbudgeted("release"),
@@ -81,19 +80,19 @@ def fix_the_bug():
             edit(file, line[0], "")
 
 
-def stamp_rules():
-    file = Path(saved_file())
-    document = json.loads(file.read_bytes())
-    document["scenario"]["rules"] = Scenario.rules
-    file.write_text(json.dumps(document), encoding="utf-8")
+def confirm_the_fix(file):
+    edit(file, '"found": {', '"found": {"fixed": true, ')
+
+
+def assert_blames_the_upgrade(*arguments):
+    code, printed, told = in_process("replay", *arguments)
+    assert (code, "another version" in printed) == (3, True), printed + told
 
 
 @reach_projects(*WITH_HASHES[:-1], WITHOUT_HASHES)
 @pytest.mark.usefixtures("_unreachable_bug")
 def test_a_bug_that_is_out_of_reach_is_unknown_in_every_form():
-    code, printed, told = in_process("replay", saved_file())
-
-    assert (code, "another version" in printed) == (3, True), told
+    assert_blames_the_upgrade(saved_file())
     assert "another version" in replay_failure(saved_token()).reason
     with pytest.raises(AssertionError, match="To search for the bug again"):
         run_generated_test()
@@ -128,16 +127,65 @@ def test_a_copy_of_an_old_failure_stays_unknown():
 
 @in_projects("9c2dc33c-reach-package")
 @pytest.mark.usefixtures("_unreachable_bug")
-def test_other_line_ends_a_new_stamp_and_another_folder_are_no_fix(monkeypatch):
+def test_other_line_ends_and_another_folder_are_no_fix(monkeypatch):
     for file in Path().rglob("*.py"):
         file.write_bytes(file.read_bytes().replace(b"\n", b"\r\n"))
-    stamp_rules()
     file = Path(saved_file()).resolve()
     monkeypatch.chdir("..")
 
-    code, printed, _ = in_process("replay", str(file), "--trust")
+    assert_blames_the_upgrade(str(file), "--trust")
 
-    assert (code, "another version" in printed) == (3, True)
+
+@in_projects(LATEST)
+@pytest.mark.usefixtures("_unreachable_bug")
+@pytest.mark.parametrize("options", ["--protocol store.py:Store", "--set rules=4", "--as-found"])
+def test_an_option_that_changes_no_code_is_no_fix(options):
+    assert_blames_the_upgrade(saved_file(), *options.split())
+    assert_blames_the_upgrade(saved_token(), *options.split())
+
+
+@in_projects(LATEST)
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_an_edit_to_the_failure_file_is_no_fix():
+    edit(saved_file(), '"requests": 2', '"requests": 3')
+
+    assert_blames_the_upgrade(saved_file())
+
+
+@in_projects(LATEST)
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_a_moved_file_is_no_fix_until_it_is_edited():
+    Path("store.py").rename("moved.py")
+    assert_blames_the_upgrade(saved_file(), "--protocol", "moved.py:Store")
+    edit(saved_file(), "store.py:Store", "moved.py:Store")
+    assert_blames_the_upgrade(saved_file())
+
+    fix_the_bug()
+
+    run_generated_test()
+
+
+@in_projects("a7d64a43-reach-two-files")
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_an_upgrade_of_other_packages_is_no_fix(monkeypatch):
+    current = {**made_with("store.py:Store"), "attrs": "25.1.0"}
+    monkeypatch.setattr("paxos_des.search.failures.failure.made_with", lambda _: current)
+    old = '"attrs": "24.1.0", "numpy": "1.26.0", "simpy": "4.0.0", "python": "CPython 3.10'
+    edit(saved_file(), '"python": "CPython 3.11', old)
+
+    assert_blames_the_upgrade(saved_file())
+
+
+@in_projects(LATEST)
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_shrink_keeps_a_failure_that_is_out_of_reach(monkeypatch):
+    monkeypatch.setattr("paxos_des.cli.shrink.SEARCH_EVENTS", 1_000)
+    before = Path(saved_file()).read_bytes()
+
+    code, printed, _ = in_process("shrink", saved_file())
+
+    assert (code, "paxos-des fuzz" in printed, "may be fixed" in printed) == (3, True, False)
+    assert Path(saved_file()).read_bytes() == before
 
 
 @reach_projects(*WITH_HASHES)
@@ -149,21 +197,33 @@ def test_a_regression_test_passes_after_the_fix():
 
 
 @in_projects(f"{WITHOUT_HASHES}-reach-two-files", f"{WITHOUT_HASHES}-reach-hosted")
+@pytest.mark.filterwarnings("error:.*earlier rules")
 def test_a_file_without_hashes_passes_once_its_owner_confirms_the_fix():
     fix_the_bug()
-    assert in_process("replay", saved_file())[0] == 3
+    with pytest.raises(AssertionError, match='add "fixed": true to "found"'):
+        run_generated_test()
 
-    stamp_rules()
+    confirm_the_fix(saved_file())
 
     run_generated_test()
 
 
 @in_projects(LATEST, f"{WITHOUT_HASHES}-reach-one-file")
-def test_a_token_passes_once_its_owner_names_the_fixed_protocol():
+def test_a_token_passes_once_it_is_a_file_that_confirms_the_fix():
     fix_the_bug()
+    replayed = replay_failure(saved_token())
+    replayed.failure.save("token.json")
+    confirm_the_fix("token.json")
 
-    assert in_process("replay", saved_token())[0] == 3
-    assert in_process("replay", saved_token(), "--protocol", "store.py:Store")[0] == 0
+    assert (replayed.verdict, replay_failure("token.json").verdict) == ("unknown", "ok")
+
+
+@in_projects(LATEST)
+def test_a_confirmation_hides_no_bug_and_is_not_inherited_by_a_new_failure():
+    confirm_the_fix(saved_file())
+
+    assert in_process("replay", saved_file())[0] == 1
+    assert "fixed" not in shrink(Failure.load(saved_file()), runs_max=20).failure.found
 
 
 @in_projects("a7d64a43")
@@ -183,7 +243,7 @@ FIXES = {
     "ties": ("self.order[2]", "self.order[random.choice([0])]"),
     "reads": ("self.order[2]", "self.order[0]"),
     "stamps": ("value = self.name", "value, entry._hash = 0, self.name"),
-    "cache": ("entry.value = [][0]", "entry._hash = self.name"),
+    "cache": ("entry.value = [][0]", "entry._hash = 0"),
     "chain": ("learned(10, self.name)", "learned(10, 'same')"),
     "starts-run": ("1 / 0", "1"),
     "unserved": ("learned(0, self.name)", "learned(0, 1)"),
