@@ -113,6 +113,14 @@ def test_the_printed_search_finds_the_bug_again(monkeypatch):
     assert (done.returncode, "no-exceptions" in done.stdout) == (1, True), done.stderr
 
 
+@in_projects("9c2dc33c-reach-one-file")
+@pytest.mark.usefixtures("_unreachable_bug")
+def test_the_printed_search_has_the_faults_that_shrinking_removed():
+    printed = in_process("replay", saved_file(), "--exact")[1]
+
+    assert "partition" in printed.partition("paxos-des fuzz")[2]
+
+
 @in_projects(LATEST)
 @pytest.mark.usefixtures("_unreachable_bug")
 def test_a_copy_of_an_old_failure_stays_unknown():
