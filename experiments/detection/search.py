@@ -16,6 +16,7 @@ import msgspec
 from experiments.detection.kinds import naming_kinds, without_part
 from experiments.detection.proofs import Proof
 from paxos_des import Scenario
+from paxos_des.checks.check import Violation
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import checks_of
 from paxos_des.cluster.simulation import Simulation
@@ -105,7 +106,7 @@ def search(job: Job) -> tuple[Result, Failure | None]:
     """Return a search's result and its first failure; without a twin, a stuck run will do."""
     with without_part(job.without), closing(Worker(config_of(job))) as worker:
         result, first = _measure(job, worker)
-    if first is None or (violation := first.violation) is None:
+    if first is None or (violation := first.violation or _stall_of(first)) is None:
         return result, None
     began_s = time.process_time()
     found = {"seed": job.first_seed + result.first_seeds - 1, "strategy": job.strategy}
@@ -123,6 +124,12 @@ def search(job: Job) -> tuple[Result, Failure | None]:
     return result, failure
 
 
+def _stall_of(attempt: Attempt) -> Violation | None:
+    """Return the missed deadline of a stuck run. An older commit has it in the field `stall`."""
+    is_stuck = getattr(attempt, "is_stuck", False)
+    return attempt.violation if is_stuck else getattr(attempt, "stall", None)
+
+
 def _measure(job: Job, worker: Worker) -> tuple[Result, Attempt | None]:
     result, first, failures, finish = Result(), None, 0, Simulation.finish
     attempt_seed, began_s = worker._strategy.attempt, time.process_time()
@@ -137,9 +144,9 @@ def _measure(job: Job, worker: Worker) -> tuple[Result, Attempt | None]:
         start_s = time.process_time()
         attempt, kind = with_kind(attempt_seed, seed)
         end_s = time.process_time()
-        has_failed = bool(attempt.violation) and (job.counts_stuck or not attempt.is_stuck)
+        has_failed = job.counts_stuck if _stall_of(attempt) else bool(attempt.violation)
         result.samples.append(Sample(kind, max(end_s - start_s, LEAST_S), has_failed))
-        if (has_failed and not failures) or (attempt.is_stuck and first is None and not job.twin):
+        if (has_failed and not failures) or (_stall_of(attempt) and first is None and not job.twin):
             first = attempt
             result.first_s, result.first_seeds = end_s - began_s, seed - job.first_seed + 1
         failures += has_failed

@@ -159,10 +159,10 @@ def test_the_same_command_again_reports_at_once(tmp_path: Path) -> None:
     assert "30 schedules were done before" in second
 
 
-def test_it_exits_with_3_if_nothing_was_decided(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_it_exits_with_3_if_most_schedules_are_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
     use(FakeStrategy(unknown=frozenset(range(9))), monkeypatch)
 
-    for seeds, code in (("0:9", 3), ("0:10", 0)):
+    for seeds, code in (("0:17", 3), ("0:18", 0)):
         assert in_process("fuzz", "duel", "--strategy", NAME, "--seeds", seeds)[0] == code, seeds
 
 
@@ -259,7 +259,7 @@ class Misspelt(Leader):
 @pytest.mark.parametrize(
     ("words", "answer"),
     [
-        (["--protocol", f"{__name__}:NeverAnswers"], "no request is answered"),
+        (["--protocol", f"{__name__}:NeverAnswers", "--no-shrink"], "was not answered"),
         (["--protocol", f"{__name__}:Misspelt"], "Not tested: Misspelt.on_learned."),
         (["--set", "drop=0.1"], "Not tested: liveness."),
     ],

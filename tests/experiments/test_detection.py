@@ -110,7 +110,7 @@ def test_a_search_ends_at_each_limit(limit):
 
 def test_a_stuck_run_counts_only_for_a_liveness_bug():
     asked = run.make_parser("").parse_args(["--seeds", "32", "--max-failures", "1"])
-    bug = BUGS["raft.start_election.7"]
+    bug = BUGS["stable.leaves-gaps"]
 
     assert search(run.job_of(replace(bug, group="hard"), asked))[0].failures == 0
     assert search(run.job_of(bug, asked))[0].failures == 1

@@ -33,7 +33,7 @@ def test_counts_verdicts_and_behaviours(monkeypatch: pytest.MonkeyPatch) -> None
     assert (report.behaviours, report.once) == (30, 20)
     assert report.steps == 41
     assert report.verdict == "violated"
-    for unknown, verdict in ((99, "ok"), (100, "unknown")):
+    for unknown, verdict in ((50, "ok"), (51, "unknown")):
         found = fuzz_with(FakeStrategy(unknown=frozenset(range(unknown))), monkeypatch)
         assert found.verdict == verdict, unknown
 

@@ -62,7 +62,7 @@ def test_an_unfilled_gap_is_stuck_in_a_script_that_the_fix_passes(shape):
 @pytest.mark.unbudgeted("fixed bug")
 def test_a_stuck_search_guesses_no_cause_and_its_counterexample_shows_the_gap():
     scenario = scenario_of("queued", "skips")
-    options = "--set=params.bug=skips", "--set=params.reports=true", "--seeds=40", "--jobs=1"
+    options = "--set=params.bug=skips", "--set=params.reports=true", "--seeds=80", "--jobs=1"
     options += "-x", "--no-shrink"
 
     printed = in_process("fuzz", "--protocol", scenario.protocol, *options)[1]
