@@ -44,7 +44,7 @@ def project(tmp_path, monkeypatch):
     in_process("init", ".")
     Path("plans").mkdir()
     for folder in (Path(), Path("plans")):
-        (folder / "times.txt").write_text(f"1\n{len(folder.name) + 2}\n")
+        (folder / "times.txt").write_text(f"1ms\n{len(folder.name) + 2}ms\n")
         (folder / "base.toml").write_text(f'from = "steady"\nduplicate = 0.0{len(folder.name)}\n')
 
 

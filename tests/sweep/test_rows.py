@@ -136,7 +136,8 @@ def test_a_preset_that_fits_only_with_the_users_keys_still_has_a_command():
 def test_measured_delays_do_not_flood_the_output(is_inline, tmp_path):
     times = [f"{us}us" for us in range(1, 3_000)]
     (file := tmp_path / "delays.txt").write_text("\n".join(times))
-    delay = f"samples {' '.join(times)}" if is_inline else f"{{kind='samples',file='{file}'}}"
+    table = f"{{kind='samples',file='{file}',measured='one-way'}}"
+    delay = f"samples {' '.join(times)}" if is_inline else table
     code, printed, _ = sweep_of(SlowCounter, f"--delay={delay}")
 
     assert (code, len(printed) < 2_000) == (0, True)

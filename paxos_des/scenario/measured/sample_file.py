@@ -69,7 +69,6 @@ _ROW = re.compile(r'(?:^|[,;|\t])[ "]*+\d{1,9}(?:\.\d++)?[ "]*+(?:[mun]?s)?\s*+$
 
 _SEQUENCE_NUMBER = re.compile(r"(?:seq=|: \[)(\d{1,9})")
 _LOSS_IN_SUMMARY = re.compile(r"[ (](\d{1,3}(?:[.,]\d{1,9})?) ?%(?!\w)")
-_UNANSWERED = re.compile(r"(?i)timed out|timeout for|unreachable")
 
 _Times = list[tuple[Fraction, int]]
 """Times in microseconds, and how often each was measured."""
@@ -112,8 +111,10 @@ def _lost_share(text: str, replies: int) -> float:
         return float(percents[-1].replace(",", ".")) / 100
     numbers = {int(number) for number in _SEQUENCE_NUMBER.findall(text)}
     sent = max(numbers) - min(numbers) + 1 if numbers else 0
-    dashes = sum(listed.count("-") for _, listed in _FPING_SUMMARY.findall(text))
-    return 1 - replies / max(sent, replies + len(_UNANSWERED.findall(text)) + dashes)
+    lost = sum(map(text.lower().count, ("timed out", "timeout for", "unreachable")))
+    if " : " in text:
+        lost += sum(listed.count("-") for _, listed in _FPING_SUMMARY.findall(text))
+    return 1 - replies / max(sent, replies + lost)
 
 
 def _of_ping(text: str, where: str) -> _Times:
