@@ -216,7 +216,9 @@ def reason_rows(reasons: Mapping[str, str], overall: str | None) -> list[Row]:
     texts = [f"{', '.join(names)}: {reason}" for reason, names in checks.items()]
     if len(checks) == 1 < len(reasons):  # the row `unknown` lists them all
         texts = [f"unknown because {reason}" for reason in checks]
-    return [("", text) for text in texts or filter(None, [overall])]
+    if overall and not texts:
+        return [("unknown", overall)]
+    return [("", text) for text in texts]
 
 
 def caveat_rows(

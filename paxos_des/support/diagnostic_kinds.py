@@ -132,11 +132,11 @@ KINDS: Mapping[str, Kind] = {
         skipped_by=dict.fromkeys(("run", "fuzz", "hypothesis", "explore"), "they measure nothing"),
     ),
     "input-assumption": Kind(
-        "A delay file has lost pings, or a built-in scenario is adjusted to fit your keys.",
+        "A delay file has lost pings, or a built-in scenario is adjusted to your keys.",
         "Set the value explicitly.", category=InputWarning,
     ),
     "usage": Kind(
-        "A file is from version 0.1, or an HTML report is very large.", "Follow the message's advice.",
+        "A file is from version 0.1, or an HTML report is very large.", "Follow the advice.",
         category=InputWarning,
     ),
 }  # fmt: skip

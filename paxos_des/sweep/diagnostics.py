@@ -1,11 +1,12 @@
 """Collects the diagnostics of a sweep's runs, including those of points that it has resumed."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 import pandas as pd
 
-from paxos_des.cluster.diagnostics import NO_VALUES, after_runs
+from paxos_des.cluster.diagnostics import NO_VALUES, after_runs, before_runs
 from paxos_des.cluster.idle_settings.watch import IdleSettings
 from paxos_des.support.diagnostic_kinds import KINDS, NEARLY_ALL
 from paxos_des.support.diagnostics import Collector, Decision, Diagnostic, decide
@@ -27,6 +28,17 @@ class TaskNotes(msgspec.Struct):
     never_ran: list[str]
     reached: list[str] = []  # the marks that any run has reached
     others: list[Diagnostic] = []
+
+
+def before_sweep(points: Sequence[Point]) -> Iterator[Diagnostic]:
+    """Yield what needs no run. Code that is unused only at some points has still been tested."""
+    totals, counts = Counter[str](), Counter[tuple[str, Diagnostic]]()
+    for _, scenario in points:
+        totals[scenario.protocol] += 1
+        counts.update((scenario.protocol, one) for one in before_runs(scenario))
+    for (protocol, one), count in counts.items():
+        is_everywhere = count >= totals[protocol]
+        yield one if is_everywhere else Diagnostic("idle-setting", one.subject, one.text)
 
 
 def diagnostics_of(
