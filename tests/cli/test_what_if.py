@@ -98,8 +98,8 @@ def test_a_file_that_is_not_edited_is_also_judged_as_it_was_found():
     assert replayed("--exact", "--as-found")[1]["digest"] == duel_failure().digest
 
 
-@pytest.mark.parametrize(("change", "code"), [(drop_first, 3), (add_acceptors, 0)])
-def test_an_old_file_that_is_edited_does_not_get_the_verdict_of_its_original(change, code):
+@pytest.mark.parametrize(("change", "code"), [(drop_first, 1), (add_acceptors, 0)])
+def test_an_edit_to_a_file_without_a_checksum_needs_exact_unless_it_adds_nodes(change, code):
     edit(as_version_2, change)
 
     assert (replayed()[0], replayed("--exact")[0]) == (code, 0)

@@ -96,7 +96,7 @@ def test_another_disagreement_is_not_the_same_violation():
 
 
 @pytest.mark.parametrize(
-    ("edit", "is_same"), [(BUG, True), (f"\n        {BUG}", True), ("self.missing", False)]
+    ("edit", "is_same"), [(BUG, True), (f"\n        {BUG}", False), ("self.missing", False)]
 )
 def test_a_token_without_its_violation_is_judged_by_its_digest(edit, is_same):
     token = without_violation(saved()[1])
