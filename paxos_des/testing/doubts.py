@@ -1,6 +1,6 @@
 """Fails a test whose runs violate nothing, but show that the user's code or check did not run."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.guard.breakpoints import skipping_breakpoints
@@ -70,12 +70,18 @@ def refuse_unknown(reason: str | None) -> None:
 def refuse_doubts(run: Run, *further: Diagnostic) -> None:
     """Fail an assertion outside of Hypothesis, where no other examples add to the evidence."""
     __tracebackhide__ = True
-    certain = [one for one in run.diagnostics if KINDS[one.kind].runs == ANY]
+    found = [one for one in run.diagnostics if KINDS[one.kind].runs == ANY]
+    if run.reason and (run._unevaluated or holds_with_other_seeds(run, _is_inconclusive)):
+        found += run.diagnostics if run._doubt else [undecided(run.reasons, run.reason)]
     with reporting(Policy(run._ignored)) as reporter:
-        warn(*certain, *further, *_SINGLE_RUNS.hidden_state(run), quiet=KINDS)
+        warn(*found, *further, *_SINGLE_RUNS.hidden_state(run), quiet=KINDS)
     refuse_unknown(decide("ok", reporter.diagnostics).reason)
-    if holds_with_other_seeds(run, _is_inconclusive):
-        refuse_unknown(run.reason)
+
+
+def undecided(checks: Collection[str], text: str) -> Diagnostic:
+    """Return the diagnostic for checks that no run has decided."""
+    kind = "nothing-learned" if "something-chosen" in checks else "untested"
+    return Diagnostic(kind, ", ".join(checks), text)
 
 
 def holds_with_other_seeds(run: Run, symptom: Callable[[Run], bool]) -> bool:

@@ -301,8 +301,9 @@ def test_an_adapter_that_never_answers_is_not_ok(failing):
     assert (run.verdict, run.verdicts["agreement"]) == ("unknown", "ok")
 
 
+@pytest.mark.usefixtures("nothing_waived")
 def test_searches_notice_an_adapter_that_never_answers(failing):
     scenario = failing(lambda _, library: library.divide(0))
     assert fuzz(scenario, range(3)).verdict == "unknown"
-    with pytest.warns(UntestedWarning, match="no request was answered"):
+    with pytest.warns(UntestedWarning), pytest.raises(NotSimulatedError, match="no request is"):
         settings(max_examples=3)(given(runs(scenario))(assert_histories_agree))()

@@ -9,7 +9,7 @@ from types import ModuleType
 import pytest
 from sizes import sized
 
-from paxos_des import Scenario, simulate
+from paxos_des import NotSimulatedError, Scenario, simulate
 from paxos_des.cli.main import main
 from paxos_des.search import explore, fuzz, replay_failure
 from paxos_des.testing import UntestedWarning, assert_safe
@@ -190,7 +190,7 @@ def test_a_check_that_is_not_evaluated_makes_the_verdict_unknown(define, source,
 
     assert run.verdict == "unknown"
     assert reason in str(run)
-    with pytest.warns(UntestedWarning, match=reason):
+    with pytest.raises(NotSimulatedError, match=reason):
         assert_safe(run)
 
 

@@ -40,6 +40,7 @@ def drawn(strategy, count=1):
     @given(strategy)
     def collect(one):
         found.append(one)
+        getattr(one, "verdict", None)  # a violation that is not read fails the test
 
     collect()
     return found

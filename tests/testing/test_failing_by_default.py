@@ -188,7 +188,7 @@ def with_machine(kind):
 @pytest.mark.parametrize(
     ("protocol", "reason"),
     [
-        (NeverResponds, "none was answered"),
+        (NeverResponds, "no-response"),
         (NeverLearns, "no histories were compared"),
         (Idle, "no histories were compared|nothing is learned"),
         (MisspeltInvariants, "invariants"),

@@ -3,7 +3,6 @@
 import json
 import subprocess
 import sys
-import warnings
 from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
@@ -393,20 +392,20 @@ def test_paxos_loses_leaders_only_if_another_one_can_take_over(keys, leaders):
     assert (left["leader"], left["acceptor"]) == (leaders, 2)
 
 
-def test_hypothesis_says_if_it_draws_no_fault_that_lasts():
-    def check(protocol):
+def test_hypothesis_draws_faults_that_last_without_a_declaration():
+    def gets_stuck(protocol):
+        verdicts = set()
+
         @settings(max_examples=sized(ci=12, full=30))
-        @given(runs(scenarios(protocol=protocol, liveness_deadline="10s", requests=2)))
-        def is_live(run):
-            assert run.verdict != "violated"
+        @given(runs(scenarios(protocol=protocol, liveness_deadline="10s", requests=2, nodes=3)))
+        def note_verdict(run):
+            verdicts.add(run.verdict)
 
-        with warnings.catch_warnings(record=True) as said:
-            warnings.simplefilter("always")
-            is_live()
-        return any("declare nodes_needed" in str(one.message) for one in said)
+        note_verdict()
+        return "violated" in verdicts
 
-    assert check(WaitsForAll)
-    assert not check(needing(2))
+    assert gets_stuck(WaitsForAll)
+    assert not gets_stuck(needing(2))
 
 
 @pytest.mark.unbudgeted("fixed bug")

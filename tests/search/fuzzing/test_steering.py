@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from shell import in_process
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, NotSimulatedError, Scenario, simulate
 from paxos_des.cluster.scheduled_run import run_scheduled
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import InputError
@@ -134,14 +134,15 @@ def test_a_required_mark_that_is_never_reached_is_unknown_unless_there_is_a_bug(
     assert (found["verdict"], found["never_reached"]) == ("violated", ["flushed severall"])
 
 
-def test_hypothesis_warns_of_a_required_mark_that_no_run_reached():
+def test_hypothesis_fails_for_a_required_mark_that_no_run_reached():
     def try_runs(kind):
         settings(max_examples=10, database=None, derandomize=True)(
             given(runs(small(kind, params={"probability": 0.5})))(lambda run: assert_safe(run))  # noqa: PLW0108
         )()
 
     try_runs(Cache)
-    with pytest.warns(UntestedWarning, match="no run reached 'flushed severall'.*did you mean"):
+    reason = "no run reached 'flushed severall'.*did you mean"
+    with pytest.warns(UntestedWarning), pytest.raises(NotSimulatedError, match=reason):
         try_runs(Typo)
 
 
