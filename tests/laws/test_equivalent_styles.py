@@ -11,6 +11,7 @@ from sizes import sized
 
 from paxos_des import NotSimulatedError, Scenario, simulate
 from paxos_des.cli.main import main
+from paxos_des.errors import NotSimulatedError
 from paxos_des.search import explore, fuzz, replay_failure
 from paxos_des.testing import UntestedWarning, assert_safe
 
@@ -209,24 +210,24 @@ SKIPPED = [
 
 
 @pytest.mark.parametrize(("source", "reason"), SKIPPED, ids=range(len(SKIPPED)))
-def test_a_check_that_is_overridden_or_left_to_the_node_only_gets_a_warning(define, source, reason):
+def test_an_overridden_check_is_unknown_but_one_that_the_node_calls_is_not(define, source, reason):
     with pytest.warns(UntestedWarning, match=reason):
         run = simulate(Scenario(protocol=define(source), **SMALL))
 
-    assert run.ok
+    assert run.verdict == ("unknown" if "hides" in reason else "ok")
     assert "model" in source or run.verdicts["intact"] == "not checked"
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize(("source", "reason"), SKIPPED[:2], ids=range(2))
-def test_searches_pass_and_name_a_skipped_invariant(define, source, reason):
+def test_searches_name_a_skipped_invariant(define, source, reason):
     scenario = Scenario(protocol=define(source), **SMALL)
 
     with pytest.warns(UntestedWarning, match=reason):
         report = fuzz(scenario, seeds=range(2), strategy="random-delays", jobs=1)
     explored = explore(scenario)
 
-    assert (report.verdict, explored.verdict) == ("ok", "ok")
+    assert report.verdict == explored.verdict == ("unknown" if "hides" in reason else "ok")
     assert reason in str(explored.scope.unseen)
 
 

@@ -13,6 +13,7 @@ from shell import in_process
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
+from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure
 from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.sim.describe import format_duration
@@ -234,7 +235,7 @@ def test_a_replay_gives_the_reason_of_its_run(exact, tmp_path):
 
 
 @draws()
-def test_a_property_that_passes_warns_of_a_check_that_never_decides(number):
+def test_a_property_fails_if_a_check_never_decides(number):
     run = unknown_run(number, lambda run: run.reasons.keys() - {"something-chosen"})
 
     @settings(max_examples=2)
@@ -242,7 +243,7 @@ def test_a_property_that_passes_warns_of_a_check_that_never_decides(number):
     def passes(_):
         assert_safe(run)
 
-    with pytest.warns(UntestedWarning) as warned:
+    with pytest.warns(UntestedWarning) as warned, pytest.raises(NotSimulatedError):
         passes()
 
     said = " ".join(str(one.message) for one in warned)
@@ -255,7 +256,9 @@ def test_a_property_that_passes_warns_of_a_check_that_never_decides(number):
 def test_a_property_that_fails_notes_the_reason(number):
     reasons = []
 
-    @given(runs(unknown_run(number).scenario.replace(horizon="1ms", liveness_deadline="none")))
+    scenario = unknown_run(number).scenario.replace(faults=(), liveness_deadline="none")
+
+    @given(runs(scenario.replace(horizon="1ms")))
     def fails(run):
         reasons[:] = run.reasons.values()
         assert not reasons

@@ -119,7 +119,7 @@ def test_a_neighbour_that_would_hide_a_dependency_gets_a_warning(name):
 
     assert outcome("quiet.py") == ("ok", [])
     verdict, (warning, *_) = outcome("solo.py")
-    assert verdict == "ok"
+    assert verdict == "unknown"
     assert f"instead of {Path.cwd() / name}.py" in warning
 
 

@@ -132,16 +132,14 @@ def test_a_class_that_the_user_imports_gets_its_verdict_or_a_warning(
         assert bool(caught) == (got != verdict), [str(one.message) for one in caught]
 
 
-def test_a_shadowed_helper_still_runs_but_fails_strict_mode():
+def test_a_shadowed_helper_makes_the_verdict_unknown():
     write_project("reference", "ok")
     sys.path.insert(0, str(Path("reference").resolve()))
     options = "--seeds", "2", "--jobs", "1"
     file = write_project("student", "violated")
 
     code, _, said = in_process("fuzz", file, *options)
-    assert (code, "import cord gets" in said) == (0, True)
-    code, printed, _ = in_process("fuzz", file, *options, "--strict")
-    assert (code, "import cord gets" in printed) == (3, True)
+    assert (code, "import cord gets" in said) == (3, True)
     assert in_process("fuzz", "reference/solo.py", *options, "--strict")[0] == 0
 
 
