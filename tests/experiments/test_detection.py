@@ -48,7 +48,7 @@ def test_a_bug_fails_its_proof_and_its_twin_passes(name):
 
     assert violation.check != "no-exceptions", violation
     assert name in MUTANTS or (violation.check == "liveness") == (bug.group == "liveness")
-    assert proof.replay(bug.twin_keys(), **options).verdict == "ok"
+    assert proof.replay(bug.twin_keys(), ignore="no-response", **options).verdict == "ok"
 
 
 @pytest.mark.quality

@@ -415,11 +415,7 @@ def test_after_the_advice_to_declare_nodes_needed_a_saved_stall_is_called_obsole
     Path("waits.py").write_text(WAITS, encoding="utf-8")
     Path("meant.py").write_text(f'{WAITS}    nodes_needed = "all"\n', encoding="utf-8")
     found = Command(("fuzz", *search, "--protocol", "waits.py:Waits", "--no-shrink"))
-    if search:
-        assert found.with_words("--seeds", "1", "--out", "found").code == 1
-    else:
-        [(_, saving)] = found.with_words("--seeds", "10").printed_commands()
-        assert saving.code == 0
+    assert found.with_words("--seeds", "1" if search else "9", "--out", "found").code == 1
     [file] = map(str, Path("found").glob("*.json"))
     assert Command(("replay", file)).code == 1
 
