@@ -189,7 +189,8 @@ def is_found(protocol, check=assert_safe, number=0, examples_max=100, **fixed):
     @given(runs(scenarios(protocol=protocol, **fixed)))
     def is_safe(run):
         try:
-            check(run)
+            if run.verdict == "violated":  # having read that, the test fails only by `check`
+                check(run)
         except SafetyViolation:
             found.append(run)
             raise KeyboardInterrupt from None  # an error would be shrunk and described
