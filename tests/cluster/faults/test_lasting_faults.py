@@ -406,6 +406,7 @@ def test_hypothesis_draws_faults_that_last_without_a_declaration():
 
     assert gets_stuck(WaitsForAll)
     assert not gets_stuck(needing(2))
+    assert not gets_stuck(needing("all", WaitsForAll))
 
 
 @pytest.mark.unbudgeted("fixed bug")
