@@ -308,7 +308,9 @@ def test_a_late_cluster_does_not():
     assert "violated" not in verdicts
 
 
-def test_a_bug_of_another_size_is_found_and_the_error_shows_the_declaration():
+def test_a_bug_of_another_size_is_found_and_the_error_shows_the_declaration(monkeypatch):
+    monkeypatch.setattr("paxos_des.testing.examples.CONTROL_EVENTS", 2_000)
+
     with pytest.raises(SafetyViolation, match=r"cluster_sizes = \(3,\)"):
         check(runs(scenarios(protocol=WrongWithFour, requests=1)), examples=30)
 
