@@ -8,8 +8,10 @@ from projects import project, write  # noqa: F401 - a fixture
 from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.paxos import Leader, StableProposer
 from paxos_des.search import explore, fuzz
 from paxos_des.support.diagnostic_kinds import KINDS
+from paxos_des.sweep import sweep
 
 pytestmark = [
     pytest.mark.filterwarnings("ignore::UserWarning"),
@@ -200,3 +202,20 @@ def test_a_hosted_pass_is_unknown_if_it_depends_on_a_shared_package(verdict):
 
     assert run.verdict == verdict
     assert ("add counter to packages" in (run.reason or "")) == (verdict == "unknown")
+
+
+class OwnProposer(StableProposer):
+    pass
+
+
+class Variant(Leader):
+    def __init__(self, *arguments):
+        super().__init__(*arguments, stable=OwnProposer)
+
+
+@pytest.mark.parametrize(
+    ("ways", "verdict"), [(["per-slot"], "unknown"), (["per-slot", "stable"], "ok")]
+)
+def test_a_sweep_is_unknown_only_if_no_point_uses_a_component(ways, verdict):
+    table = sweep({"phase1": ways}, protocol=Variant, replications=1, diagnose=False, jobs=1)
+    assert table.attrs["verdict"] == verdict
