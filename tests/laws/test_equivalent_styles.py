@@ -11,7 +11,6 @@ from sizes import sized
 
 from paxos_des import NotSimulatedError, Scenario, simulate
 from paxos_des.cli.main import main
-from paxos_des.errors import NotSimulatedError
 from paxos_des.search import explore, fuzz, replay_failure
 from paxos_des.testing import UntestedWarning, assert_safe
 
