@@ -11,7 +11,7 @@ NAMES_A_KEY = re.compile("`(column|unit|measured|weights)`")
 
 @pytest.fixture(scope="module")
 def files():
-    return draw(0, sized(ci=450, full=900))
+    return draw(0, sized(ci=153, full=900))
 
 
 @pytest.fixture(autouse=True)

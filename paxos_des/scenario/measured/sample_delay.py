@@ -266,9 +266,8 @@ def _look_like_labels(column: SampleColumn, numbers: list[Fraction]) -> bool:
     """Whether numbers are evenly spaced like row numbers, or repeat like radio frequencies."""
     steps = Counter(high - low for low, high in pairwise(sorted({*numbers})))
     is_even = len(numbers) >= _NOT_BY_CHANCE and 2 * max(steps.values(), default=0) > len(numbers)
-    are_odd = min(numbers, default=Fraction(0)) >= (
-        1 if any(one % 1 for one in numbers) else _LARGE
-    )
+    least = 1 if any(one.denominator > 1 for one in numbers) else _LARGE
+    are_odd = all(one >= least for one in numbers)
     return is_even or (are_odd and column.words != "count" and 2 * len({*numbers}) < len(numbers))
 
 
