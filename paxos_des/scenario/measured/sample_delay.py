@@ -232,12 +232,13 @@ class _Times:
         _, given_kind = self.keys.weights_in(self.table.header.cells, self.where)
         if kind == "share" or (kind == "cumulative" and are_shares):
             if numbers and not given_kind:
-                self._require_whole(column, kind, sum(numbers) if kind == "share" else max(numbers))
+                total = sum(numbers, Fraction(0)) if kind == "share" else max(numbers)
+                self._require_whole(column, kind, total)
         elif kind != "cumulative" and not self.keys.weights:
             self._require_plain_counts(column, numbers)
         return numbers
 
-    def _require_whole(self, column: SampleColumn, kind: str, total: Fraction | int) -> None:
+    def _require_whole(self, column: SampleColumn, kind: str, total: Fraction) -> None:
         if not any(abs(total - whole) <= _ROUNDING * whole for whole in (1, 100)):
             name = column.heading or column.at + 1
             kinds = f'"{kind} {name}" or "percentile {name}"'
