@@ -150,7 +150,7 @@ def test_a_renamed_role_has_to_keep_its_group():
 
 
 @pytest.mark.extras
-def test_autoreload_does_not_hide_a_helper_that_it_cannot_update():
+def test_autoreload_does_not_hide_an_edit_of_a_helper():
     write("cord.py", "IS_BUGGY = False")
     write("solo.py", "from cord import IS_BUGGY" + CODE.format("node.name if IS_BUGGY else 1"))
     run = "print('is', simulate('own', protocol='solo.py', requests=1).verdict)"
@@ -162,7 +162,7 @@ def test_autoreload_does_not_hide_a_helper_that_it_cannot_update():
         f"{edit}; {run}",
     )
 
-    assert "cord.py changed after the import" in printed
+    assert "is violated" in printed
 
 
 def test_a_replay_saves_the_trace_of_its_violation():

@@ -20,7 +20,7 @@ from paxos_des.errors import InputError, describe_input, mismatch, printable
 from paxos_des.names import did_you_mean
 from paxos_des.node.values import recorded, value_key
 from paxos_des.report.charts.operations_chart import OperationsChart, OrderChart, operation_label
-from paxos_des.scenario.protocol_files import load_file
+from paxos_des.scenario.loader import load_file
 from paxos_des.scenario.scenario import pluralize
 
 _NOUNS = {"register": "a register", "kv": "a key-value store", "list": "a list", "mutex": "a mutex"}

@@ -17,10 +17,10 @@ from paxos_des.node.runtime.own_methods import eventually_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules
 from paxos_des.support.diagnostics import Diagnostic
+from paxos_des.support.installed import is_installed
 from paxos_des.support.nested_calls import CALLERS
 from paxos_des.support.reachable_code import ReachableCode, code_of, real_code
 from paxos_des.support.references import undecorated
-from paxos_des.support.source_finder import is_installed
 
 _ARGUMENTS = {"VAR_POSITIONAL": "*{0}", "KEYWORD_ONLY": "{0}={0}", "VAR_KEYWORD": "**{0}"}
 _SIMILAR = 0.75

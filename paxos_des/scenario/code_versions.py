@@ -6,17 +6,13 @@ run, and reading the code again takes longer than a run.
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from inspect import unwrap
-from operator import attrgetter, is_
-from textwrap import indent
-from types import ModuleType
+from operator import is_
 from typing import Any
 
 from paxos_des.names import is_of_package
 from paxos_des.program_hooks import program_hooks
-from paxos_des.scenario.project_layout import function_texts
 from paxos_des.support.code_caches import ON_CODE_CHANGE
-from paxos_des.support.reachable_code import ReachableCode, names_used_by, nested_code, real_code
+from paxos_des.support.reachable_code import ReachableCode, names_used_by, real_code
 
 _DECLARATIONS = frozenset(("cluster_sizes", "params", "packages", "run", "wire_size"))
 """Members that the simulator reads, besides those that its own base classes have."""
@@ -95,22 +91,3 @@ def version_of(kind: type) -> CodeVersion | None:
 def _latest_version(_kind: type) -> list[CodeVersion]:
     """Return the list that holds it. That is empty at first."""
     return []
-
-
-def has_patched_functions(module: ModuleType, old: bytes, new: bytes) -> bool:
-    """Return whether an edit changed only function bodies, which IPython's autoreload has put into
-    the module. It patches constants too, but not the values that were computed from them.
-    """
-    try:
-        before, after = function_texts(old), function_texts(new)
-        if before[()] != after[()]:
-            return False
-        for path, text in after.items() - before.items():
-            function = unwrap(attrgetter(".".join(path))(module))
-            source = f"class __autoreload_class__:\n{indent(text, '    ')}" if path[1:] else text
-            compiled = nested_code(compile(source, "", "exec", dont_inherit=True))
-            if function.__code__ not in compiled or f"{path[-1]}(" in after[()]:
-                return False
-    except (SyntaxError, ValueError, AttributeError):
-        return False
-    return before != after

@@ -17,7 +17,7 @@ from paxos_des.names import is_of_package
 from paxos_des.scenario.project_layout import current_project
 from paxos_des.scenario.protocols import defining_module, protocol_named
 from paxos_des.support.file_kinds import kind_of_file
-from paxos_des.support.source_finder import is_installed
+from paxos_des.support.installed import is_installed
 
 _PACKAGE = Path(__file__).parents[1]
 _DATA = frozenset((".json", ".toml", ".yaml", ".yml", ".csv", ".ini", ".txt"))

@@ -50,8 +50,8 @@ KINDS: Mapping[str, Kind] = {
         "Test each project separately, or make each a package.", level="unknown",
     ),
     "stale-code": Kind(
-        "You edit a helper module after importing it.",
-        "Reload it, or restart Python.", category=InputWarning,
+        "You `rerun` a row of a sweep after the code has changed.",
+        "Restore the code, or sweep again.", category=InputWarning,
     ),
     "never-ran": Kind(
         "A handler (`run`, `on_*`, `handle*` or an overridden Paxos method) never runs.",

@@ -16,6 +16,7 @@ import threading
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import lru_cache
+from importlib.util import find_spec
 from io import BytesIO
 from types import ModuleType
 from typing import Any, NamedTuple
@@ -27,11 +28,10 @@ from paxos_des.errors import (
     ScenarioError,
     raise_if_from_outside,
 )
-from paxos_des.scenario.loaded_code import add_missing_packages
 from paxos_des.scenario.protocols import defining_module, protocol_named, standing_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, homes_of, package_hash
-from paxos_des.support.source_finder import is_installed
+from paxos_des.support.installed import is_installed
 from paxos_des.workers.fingerprint import Fingerprint, hashes_of_packages, namespace_of
 
 Function = Callable[[Any], Any]
@@ -188,6 +188,17 @@ def _unpack(shipment: Shipment) -> tuple[_Code, Function]:
 
 def _cannot_send(problem: str) -> InputError:
     return UnsendableError(f"cannot send your code to a worker ({problem}): use --jobs 1")
+
+
+def add_missing_packages(name: str) -> list[str]:
+    """Let `pickle` import a module that only `sys.modules` has, by adding an empty top-level
+    package if Python cannot find it. Return the added names.
+    """
+    top = name.partition(".")[0]
+    if top in sys.modules or find_spec(top):
+        return []
+    sys.modules[top] = ModuleType(top)
+    return [top]
 
 
 @contextmanager

@@ -77,8 +77,7 @@ MISTAKES = {
         on_start("entry = Entry(1); entry.origin = self.name; self.learned(99, entry)"),
         top="@dataclasses.dataclass\nclass Entry:\n    term: int",
     ),
-    "foreign-code": Mistake(top="import helper"),
-    "stale-code": Mistake(top="import helper"),
+    "foreign-code": Mistake(top="def late():\n    import helper"),
     "never-ran": Mistake("def on_heartbeat(self, sender):\n    pass"),
     "unused-member": Mistake("invariant = (bool,)"),
     "untested": Mistake(

@@ -65,11 +65,9 @@ def planted(kind):
         write("other/pyproject.toml")
         write("mine/pyproject.toml")
         write("mine/helper.py", "SIZE = 1")
-        sys.path.insert(0, str(Path("other").resolve()))
         keys = MISTAKES[kind].write("mine/member.py")
-    elif kind == "stale-code":
-        Scenario(protocol="member.py")
-        write("helper.py", "SIZE = 333")
+        Scenario(protocol=keys["protocol"])
+        sys.path.insert(0, str(Path("other").resolve()))
     return keys
 
 
@@ -78,7 +76,7 @@ def kinds_of(diagnostics):
 
 
 def test_each_kind_has_an_example():
-    assert KINDS.keys() - MISTAKES.keys() == {"usage"}  # which is not about a protocol
+    assert KINDS.keys() - MISTAKES.keys() == {"usage", "stale-code"}  # not about a protocol
 
 
 @pytest.mark.parametrize("tool", TOOLS)

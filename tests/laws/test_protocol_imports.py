@@ -5,6 +5,7 @@ import os
 import py_compile
 import subprocess
 import sys
+import time
 from pathlib import Path
 from random import Random
 
@@ -14,8 +15,8 @@ from shell import assert_refuses, in_process
 from sizes import sized
 
 from paxos_des import InputError, Scenario, simulate
+from paxos_des.scenario import loader
 from paxos_des.search import replay_failure
-from paxos_des.support.text import InputWarning
 
 pytestmark = [pytest.mark.interpreter, pytest.mark.usefixtures("few_similar_runs")]
 
@@ -53,22 +54,58 @@ def test_a_file_in_a_package_is_reloaded(stem, start, line):
 LAYOUTS = {
     "plain imports": {"__init__": "", "cord": "", "part": "import cord"},
     "no __init__": {"cord": "", "part": "from . import cord"},
-    "broken __init__": {"__init__": "import absent_library", "part": ""},
-    "simulating __init__": {"__init__": "import paxos_des; paxos_des.simulate('duel')", "part": ""},
-    "hidden package": {"__init__": "", "kit": "A = 1", "part": "from kit import A"},
-    "cycle of a script": {"cord": "from part import Note", "part": "import cord"},
 }
+
+
+REFUSED = {
+    "absent_library": {"__init__": "import absent_library", "part": ""},
+    "it simulates": {"__init__": "import paxos_des; paxos_des.simulate('duel')", "part": ""},
+    "cannot import name 'A'": {"__init__": "", "kit": "A = 1", "part": "from kit import A"},
+    "circular import|cannot import name": {"cord": "from part import Note", "part": "import cord"},
+}
+
+
+def write_kit(files):
+    write("pyproject.toml")
+    for stem, text in files.items():
+        write(f"kit/{stem}.py", text + CODES["ok"] * (stem == "part"))
 
 
 @pytest.mark.parametrize("folder", [".", "kit"])
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_unusual_layouts_load(layout, folder, monkeypatch):
-    write("pyproject.toml")
-    for stem, text in LAYOUTS[layout].items():
-        write(f"kit/{stem}.py", text + CODES["ok"] * (stem == "part"))
+    write_kit(LAYOUTS[layout])
     monkeypatch.chdir(folder)
 
     assert verdict(str(Path("kit/part.py").relative_to(folder))) == "ok"
+
+
+@pytest.mark.parametrize("says", REFUSED)
+def test_what_python_cannot_import_is_refused(says):
+    write_kit(REFUSED[says])
+
+    with pytest.raises(InputError, match=says):
+        verdict("kit/part.py")
+
+
+@pytest.mark.parametrize("protocol", ["kit/part.py", "kit.part:Member"])
+@pytest.mark.parametrize("name", ["statistics", "logging", "tabnanny"])
+def test_a_module_of_a_package_hides_nothing_of_python(name, protocol):
+    write_kit({"__init__": "", name: "raise AssertionError", "part": f"import {name}"})
+
+    assert verdict(protocol) == "ok"
+
+
+def test_importing_and_running_add_no_finder():
+    write("solo.py", CODES["ok"])
+    script = (
+        "import sys; before = sys.meta_path.copy(); import paxos_des\n"
+        "assert sys.meta_path == before\n"
+        "paxos_des.simulate('own', protocol='solo.py', requests=1)\n"
+        "assert sys.meta_path == before"
+    )
+
+    subprocess.run([sys.executable, "-c", script], check=True)
 
 
 @pytest.mark.parametrize("stem", ["part", "kit"])
@@ -93,7 +130,6 @@ def test_an_import_error_is_the_one_that_python_would_raise(stem, line, says):
 
 @pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("seed", range(sized(ci=12, full=300)))
-@pytest.mark.filterwarnings("ignore:Member .* from an old version")
 def test_edits_imports_and_reloads_never_run_the_wrong_code(seed):
     choose = Random(seed).choice  # noqa: S311 - it is seeded
     name = choose(["solo", "kit.solo"])
@@ -108,8 +144,7 @@ def test_edits_imports_and_reloads_never_run_the_wrong_code(seed):
             case "name":
                 assert verdict(file) == expected
             case "import":
-                module = importlib.reload(module or importlib.import_module(name))
-                assert importlib.import_module(name) is module
+                module = importlib.reload(importlib.import_module(name))
                 imported = expected
         if module is not None:
             assert verdict(module.Member) == imported
@@ -125,13 +160,14 @@ def test_a_subclass_in_another_file_follows_an_edit(files):
 
 @pytest.mark.parametrize("modified_s", [1, 2**32 - 1])
 @pytest.mark.parametrize("name", ["solo", "kit.solo", "loose.solo"])
-def test_only_an_edit_replaces_a_module_that_the_user_imported(name, modified_s):
+def test_only_an_edit_replaces_a_module_that_the_user_imported(name, modified_s, monkeypatch):
     write("kit/__init__.py", "from .solo import Member")
     write(file := name.replace(".", "/") + ".py", CODES["ok"])
     sys.path.insert(0, str(Path.cwd()))
     module = importlib.import_module(name)
     module.value = lambda node: node.name
     os.utime(file, (modified_s, modified_s))
+    monkeypatch.setattr(loader, "_STARTED_S", time.time() + 0.01)  # the files are older
 
     assert Scenario(protocol=file).definition.classes == (module.Member,)
     assert verdict(file) == "violated"
@@ -149,11 +185,7 @@ def test_an_edit_between_the_users_import_and_the_first_run_is_noticed(files):
     write("solo.py", CODES["violated"])
     os.utime("solo.py", (1, 1))
 
-    if "solo.py" in files:
-        assert list(map(verdict, files)) == ["violated"] * 2
-    else:
-        with pytest.warns(InputWarning, match="solo.py changed"):
-            verdict("heir.py")
+    assert set(map(verdict, files)) == {"violated"}
 
 
 def test_a_script_that_simulates_shares_its_classes_with_the_other_groups():
@@ -174,15 +206,13 @@ def test_a_fix_in_an_imported_file_is_reproducible_although_it_pickles():
     assert replay_failure("failure.json").verdict == "ok"
 
 
-def test_a_replay_says_that_an_imported_class_is_outdated():
+def test_a_class_that_the_user_passes_is_tested_as_it_is():
     write("solo.py", CODES["violated"])
-    write("heir.py", "import solo\nclass Member(solo.Member): ...")
     sys.path.insert(0, str(Path.cwd()))
-    run = simulate(Scenario(protocol=importlib.import_module("heir").Member))
+    kind = importlib.import_module("solo").Member
     write("solo.py", CODES["ok"])
 
-    with pytest.warns(InputWarning, match="solo.py changed"):
-        replay_failure(run)
+    assert [verdict(kind), verdict("solo.py"), verdict(kind)] == ["violated", "ok", "violated"]
 
 
 def test_a_script_that_simulates_can_still_be_imported_whole():
@@ -194,8 +224,10 @@ def test_a_script_that_simulates_can_still_be_imported_whole():
 
 
 @pytest.mark.parametrize("is_reversed", [False, True])
-@pytest.mark.parametrize("base", ["rear", "kit"])
-@pytest.mark.parametrize("prefix", ["", ".", "kit."])
+@pytest.mark.parametrize(
+    ("prefix", "base"),
+    [("", "rear"), (".", "rear"), ("kit.", "rear"), (".", "kit"), ("kit.", "kit")],,
+)
 def test_the_files_of_a_package_share_their_classes(is_reversed, base, prefix):
     write("kit/__init__.py")
     write(f"kit/{base}.py", CODES["ok"])
@@ -250,56 +282,22 @@ def test_a_package_above_the_project_runs_only_with_trust(line, monkeypatch):
     monkeypatch.chdir("outer/inner")
 
     code, _, said = in_process("replay", "../../failure.json")
-    assert (code, "--trust" in said) == ((2, True) if line else (1, False))
+    assert (code, "--trust" in said) == (2, True)
     assert "outer" not in sys.modules
     assert in_process("replay", "../../failure.json", "--trust")[0] == 1
 
 
-@pytest.mark.parametrize(("stem", "call"), [("heir", "append("), ("rear", "insert(0, ")])
-def test_a_file_that_extends_the_import_path_gets_what_it_asks_for(stem, call):
+@pytest.mark.parametrize("call", ["append(", "insert(0, "])
+def test_a_file_that_extends_the_import_path_gets_what_it_asks_for_or_is_refused(call):
     write("src/rear.py", CODES["ok"])
     write("vendor/rear.py", CODES["violated"])
-    extend = f"import sys, paxos_des\nsys.path.{call}{str(Path('vendor').resolve())!r})"
-    write(f"models/{stem}.py", f"{extend}\nimport rear\nMember = getattr(rear, 'Member', None)")
+    extend = f"import sys\nsys.path.{call}{str(Path('vendor').resolve())!r})"
+    write("models/heir.py", f"{extend}\nfrom rear import Member")
 
-    assert verdict(f"models/{stem}.py") == "violated"
-
-
-def test_a_test_directory_may_have_the_name_of_its_library():
-    write("src/kit/__init__.py", CODES["ok"])
-    write("checks/kit/__init__.py")
-    write("checks/kit/heir.py", "import paxos_des\nfrom kit import Member")
-    sys.path.insert(0, str(Path("src").resolve()))
-
-    assert verdict("checks/kit/heir.py") == "ok"
-
-
-def test_a_hosted_library_does_not_run_for_its_adapter():
-    write("kit/__init__.py", "open('state', 'w').close()")
-    write("kit/part.py", "from paxos_des import Program\nclass Host(Program): packages = ['kit']")
-    Scenario(protocol="kit/part.py")
-
-    assert not Path("state").exists()
-
-
-def test_an_import_that_returns_an_earlier_protocol_is_reported():
-    write("ok/solo.py", CODES["ok"])
-    (first,) = Scenario(protocol="ok/solo.py").definition.classes
-    write("ok/solo.py", CODES["violated"])
-    with pytest.warns(InputWarning, match="an old version of solo.py"):
-        verdict(importlib.import_module("solo").Member)
-
-    verdict("ok/solo.py")
-    with pytest.warns(InputWarning, match="import it again"):
-        assert verdict(first) == "ok"
-
-    write("other/solo.py", CODES["ok"])
-    sys.path.insert(0, str(Path("other").resolve()))
-    with pytest.warns(InputWarning, match="which hides"):
-        verdict(importlib.import_module("solo").Member)
-    with pytest.warns(InputWarning, match="which hides"):
-        verdict(type("Heir", (importlib.import_module("solo").Member,), {}))
-    assert verdict("solo:Member") == "ok"
+    if call == "append(":
+        assert_refuses("import rear gets", in_process("run", "models/heir.py"))
+    else:
+        assert verdict("models/heir.py") == "violated"
 
 
 def test_a_test_imports_its_own_neighbour_although_another_was_named():
@@ -312,11 +310,11 @@ def test_a_test_imports_its_own_neighbour_although_another_was_named():
 
 
 @pytest.mark.parametrize("file", ["solo.py", "heir.py"])
-@pytest.mark.parametrize("loader", ["spec", "pytest"])
-def test_a_module_from_another_loader_is_not_assumed_to_be_current(loader, file):
-    write("solo.py" if loader == "spec" else "test_solo.py", CODES["ok"])
+@pytest.mark.parametrize("way", ["spec", "pytest"])
+def test_a_module_from_another_loader_is_not_assumed_to_be_current(way, file):
+    write("solo.py" if way == "spec" else "test_solo.py", CODES["ok"])
     sys.path.insert(0, str(Path.cwd()))
-    if loader == "spec":
+    if way == "spec":
         spec = importlib.util.spec_from_file_location("solo", Path("solo.py").resolve())
         module = sys.modules["solo"] = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
@@ -324,12 +322,9 @@ def test_a_module_from_another_loader_is_not_assumed_to_be_current(loader, file)
         module = importlib.import_module("test_solo")  # pytest rewrites files of such a name
     write(module.__file__, CODES["violated"])
 
-    if file == "solo.py":
-        assert verdict(module.__file__) == "violated"
-    else:
-        write(file, f"from {module.__name__} import Member")
-        with pytest.warns(InputWarning, match="solo.py may have changed"):
-            verdict(file)
+    write("heir.py", f"from {module.__name__} import Member")
+
+    assert verdict(module.__file__ if file == "solo.py" else file) == "violated"
 
 
 @pytest.mark.parametrize("is_reloaded", [False, True])
@@ -347,16 +342,3 @@ def test_old_bytecode_with_the_same_timestamp_and_size_never_runs(file, is_reloa
             py_compile.compile("solo.py")
 
     assert verdict(file) == "violated"
-
-
-@pytest.mark.parametrize("position", range(8))
-def test_an_import_hook_may_delegate_to_all_others(position, monkeypatch):
-    class Hook:
-        def find_spec(self, *arguments):
-            specs = (other.find_spec(*arguments) for other in sys.meta_path if other is not self)
-            return next(filter(None, specs), None)
-
-    monkeypatch.setattr(sys, "meta_path", sys.meta_path.copy())
-    sys.meta_path.insert(-position, Hook())
-
-    assert importlib.util.find_spec("absent_library") is None

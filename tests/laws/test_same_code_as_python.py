@@ -1,24 +1,22 @@
-"""A protocol runs the code that `python FILE` would run, or a warning names the other file."""
+"""A protocol runs the code that `python FILE` would run, or it is refused."""
 
 import importlib
 import json
 import os
 import py_compile
+import runpy
 import subprocess
 import sys
 import warnings
-from importlib.machinery import PathFinder, SourceFileLoader
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from random import Random
-from unittest.mock import patch
 
 import pytest
 from projects import CODE, CODES, project, write  # noqa: F401 - a fixture
 from sizes import sized
 
-from paxos_des import Scenario, simulate
-from paxos_des.scenario import loaded_code
-from paxos_des.support.dependencies import DEPENDENCIES
+from paxos_des import InputError, Scenario, simulate
 from paxos_des.support.reachable_code import code_of
 from paxos_des.support.text import InputWarning
 from paxos_des.workers.made_with import made_with
@@ -45,7 +43,7 @@ def outcome(protocol):
     with warnings.catch_warnings(record=True, action="always") as caught:
         verdict = simulate(Scenario(protocol=protocol, requests=1)).verdict
     found = [one.message.diagnostic for one in caught if issubclass(one.category, InputWarning)]
-    kinds = "input-assumption", "stale-code", "foreign-code"
+    kinds = "input-assumption", "foreign-code"
     return verdict, [one.text for one in found if one.kind in kinds]
 
 
@@ -111,35 +109,25 @@ def test_plain_directories_of_one_name_are_one_package():
     assert outcome("checks/solo.py") == ("violated", [])
 
 
-@pytest.mark.parametrize("name", ["queue", "random", "simpy", "tarfile", "pytest"])
-def test_a_neighbour_that_would_hide_a_dependency_gets_a_warning(name):
+@pytest.mark.parametrize("name", ["queue", "random", "simpy", "pytest"])
+@pytest.mark.parametrize("line", ["import {}", "from {} import SIZE", "def late(): import {}"])
+def test_a_neighbour_that_a_loaded_library_hides_is_refused(name, line):
+    importlib.import_module(name)
     write(f"{name}.py", "raise AssertionError")
-    write("quiet.py", CODES["ok"])
-    write("solo.py", f"import {name}{CODES['ok']}")
+    write("quiet.py", f"{name} = []  # no import of {name}{CODES['ok']}")
+    write("solo.py", line.format(name) + CODES["ok"])
 
     assert outcome("quiet.py") == ("ok", [])
-    verdict, (warning, *_) = outcome("solo.py")
-    assert verdict == "unknown"
-    assert f"instead of {Path.cwd() / name}.py" in warning
+    with pytest.raises(InputError, match=f"instead of .*{name}.py: rename your file"):
+        outcome("solo.py")
 
 
-def test_the_hidden_neighbour_is_named_if_the_import_fails():
-    write("queue.py", "SIZE = 1")
-    write("solo.py", f"from queue import SIZE{CODES['ok']}")
-
-    with pytest.warns(InputWarning, match="rename"), pytest.raises(ValueError, match="SIZE"):
-        Scenario(protocol="solo.py")
-
-
-@pytest.mark.parametrize("file", ["cord.py", "solo.py"])
-def test_an_adapter_may_have_the_name_of_its_library(file):
+def test_an_adapter_may_have_the_name_of_its_library():
     write("site-packages/cord.py", IS_SAFE["violated"])
     sys.path.append(str(Path("site-packages").resolve()))
-    for adapter in ("cord.py", "solo.py"):
-        write(adapter, "from cord import IS_SAFE" + USES_CORD)
+    write("cord.py", "from cord import IS_SAFE" + USES_CORD)
 
-    verdict, said = outcome(file)
-    assert (verdict, bool(said)) == ("violated", file == "solo.py")  # Python would get the adapter
+    assert outcome("cord.py") == ("violated", [])
 
 
 def test_a_neighbour_with_a_standard_name_is_read_as_the_users_code():
@@ -166,7 +154,7 @@ def test_a_module_of_a_package_does_not_hide_a_library():
 
 SEARCH = """
 import multiprocessing, sys
-from paxos_des import Scenario, simulate
+from paxos_des import InputError, Scenario, simulate
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.sweep import sweep
 multiprocessing.set_start_method({!r})
@@ -190,25 +178,6 @@ def test_other_processes_get_the_same_neighbour(method):
     assert printed.split() == ["agreement", "violated", "violated"]
 
 
-ALL_IMPORTS = """
-import contextlib, importlib, pkgutil, sys
-before = set(sys.modules)
-import paxos_des
-names = [module.name for module in pkgutil.walk_packages(paxos_des.__path__, "paxos_des.")]
-for name in *names, "pyarrow.parquet", "scipy.stats", "matplotlib.pyplot", "distributed":
-    with contextlib.suppress(ImportError):
-        importlib.import_module(name)
-for name in sys.modules.keys() - before:
-    if name[0] != "_" and getattr(sys.modules[name], "__file__", None) and "." not in name:
-        print(name)
-"""
-
-
-@pytest.mark.quality
-def test_the_list_of_dependencies_is_complete():
-    assert set(python("-P", "-c", ALL_IMPORTS)[0].split()) - DEPENDENCIES == set()
-
-
 def write_cached(file, text):
     write(file, text)
     os.utime(file, (1, 1))
@@ -222,11 +191,10 @@ def edit_unnoticed(file, text):
 
 
 @pytest.mark.parametrize("importer", ["user", "protocol"])
-@pytest.mark.parametrize("is_copy", [False, True])
-def test_a_library_keeps_its_loader_and_its_bytecode(importer, is_copy, monkeypatch):
+def test_a_library_keeps_its_loader_and_its_bytecode(importer, monkeypatch):
     monkeypatch.setattr(sys, "dont_write_bytecode", False)
     cached = write_cached("libs/cord.py", IS_SAFE["ok"])
-    os.utime(cached, (2, 2) if is_copy else (2**31, 2**31))  # a copy keeps its old time
+    os.utime(cached, (2**31, 2**31))
     content, compiled, compile_ = cached.read_bytes(), [], SourceFileLoader.source_to_code
 
     def spy(loader, *arguments, **keywords):
@@ -244,77 +212,35 @@ def test_a_library_keeps_its_loader_and_its_bytecode(importer, is_copy, monkeypa
     assert ("cord.py" in compiled, cached.read_bytes()) == (False, content)
 
 
-LIBRARY_SIZE = 40
+@pytest.mark.parametrize("way", ["solo.py", "solo:Member"])
+@pytest.mark.parametrize("line", ["from kit.rear import IS_SAFE", "from kit import (\nIS_SAFE)"])
+def test_an_edit_of_a_helper_is_noticed_although_it_keeps_size_and_time(way, line):
+    write("libs/kit/__init__.py", "from .rear import IS_SAFE")
+    write("libs/kit/rear.py", "from . import (\ncord)\nIS_SAFE = cord.IS_SAFE")
+    write_cached("libs/kit/cord.py", IS_SAFE["ok"])
+    write("solo.py", line + USES_CORD)
+    sys.path.append(str(Path("libs").resolve()))
 
-
-def protocol_with_library(way):
-    """Run and return a protocol that uses a library whose modules import all earlier ones."""
-    lines = [f"import kit.part{number}\n" for number in range(LIBRARY_SIZE)]
-    for number in range(LIBRARY_SIZE):
-        write(f"libs/kit/part{number}.py", "".join(lines[:number]) + IS_SAFE["ok"])
-    write("libs/kit/__init__.py")
-    write("solo.py", lines[-1] + CODES["ok"])
-    sys.path += str(Path.cwd()), str(Path("libs").resolve())
-    protocol = importlib.import_module("solo").Member if way == "class" else way
-    assert outcome(protocol) == ("ok", [])
-    return protocol
-
-
-@pytest.mark.parametrize("way", ["solo.py", "solo:Member", "class"])
-def test_later_calls_do_little_work_for_each_module_of_a_library(way, monkeypatch):
-    monkeypatch.setattr(loaded_code, "_TIMESTAMP_RESOLUTION_S", -1)  # no file is recent
-    protocol = protocol_with_library(way)
-
-    with (
-        patch.object(loaded_code, "bytes_in", wraps=loaded_code.bytes_in) as read,
-        patch.object(loaded_code, "module_source", wraps=loaded_code.module_source) as visit,
-        patch.object(PathFinder, "find_spec", wraps=PathFinder.find_spec) as search,
-    ):
-        assert outcome(protocol) == ("ok", [])
-
-    assert not read.called or sys.platform == "win32"
-    assert visit.call_count < 10 * LIBRARY_SIZE  # there are twice as many imports
-    assert search.call_count < LIBRARY_SIZE / 2
-
-
-@pytest.mark.parametrize("way", ["solo.py", "solo:Member", "class"])
-@pytest.mark.parametrize("is_in_same_tick", [False, True])
-def test_an_edit_of_a_library_is_noticed_although_it_keeps_size_and_time(
-    way, is_in_same_tick, monkeypatch
-):
-    monkeypatch.setattr(loaded_code, "_TIMESTAMP_RESOLUTION_S", 3_600 if is_in_same_tick else -1)
-    protocol, stat = protocol_with_library(way), Path.stat
-    file = Path(f"libs/kit/part{Random(way).randrange(LIBRARY_SIZE)}.py").resolve()  # noqa: S311
-    before = file.stat()
-    write(file, file.read_text().replace(*IS_SAFE.values()))
-    os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
-    if is_in_same_tick:  # even `st_ctime` stays
-        monkeypatch.setattr(
-            Path, "stat", lambda path, **options: before if path == file else stat(path, **options)
-        )
-
-    assert f"{file.name} changed" in outcome(protocol)[1][0]
+    for expected in ("ok", "violated", "ok"):
+        edit_unnoticed("libs/kit/cord.py", IS_SAFE[expected])
+        assert outcome(way) == (expected, [])
 
 
 @pytest.mark.parametrize("folder", ["mine", "my-packages"])
 @pytest.mark.parametrize("place", ["", "src", "libs"])
-def test_old_bytecode_of_a_helper_never_runs_silently(folder, place, monkeypatch):
+def test_old_bytecode_of_a_helper_never_runs(folder, place, monkeypatch):
     write(f"{folder}/solo.py", "from cord import IS_SAFE" + USES_CORD)
     monkeypatch.chdir(folder)
     sys.path.append(str(Path("libs").resolve()))
     write_cached(file := str(Path(place, "cord.py")), IS_SAFE["ok"])
     edit_unnoticed(file, IS_SAFE["violated"])
 
-    verdict, said = outcome("solo.py")
-    if place == "libs":  # Python decides for what lies outside the project
-        assert "old bytecode for cord.py" in said[0]
-    else:
-        assert (verdict, said) == ("violated", [])
+    assert outcome("solo.py") == ("violated", [])
 
 
 @pytest.mark.parametrize("seed", range(sized(ci=4, full=100)))
-@pytest.mark.parametrize("way", ["solo.py", "solo:Member", "class"])
-def test_after_edits_and_reloads_the_new_code_runs_or_a_warning_says_so(way, seed):
+@pytest.mark.parametrize("way", ["solo.py", "solo:Member"])
+def test_after_edits_and_reloads_the_new_code_runs(way, seed):
     random, expected = Random(f"{way}{seed}"), "ok"  # noqa: S311 - it is seeded
     chain = ["cord", "rear", "solo"]
     write("cord.py", IS_SAFE[expected])
@@ -323,18 +249,11 @@ def test_after_edits_and_reloads_the_new_code_runs_or_a_warning_says_so(way, see
     sys.path.insert(0, str(Path.cwd()))
     importlib.import_module(random.choice(chain))
 
-    def run():
-        return outcome(importlib.import_module("solo").Member if way == "class" else way)
-
     for _ in range(5):
         write("cord.py", IS_SAFE[expected := random.choice(list(IS_SAFE))])
         for name in random.sample(chain, random.randint(0, 3)):
             importlib.reload(importlib.import_module(name))
-        verdict, said = run()
-        assert verdict == expected or said
-    for name in chain:
-        importlib.reload(importlib.import_module(name))
-    assert run() == (expected, [])
+        assert outcome(way) == (expected, [])
 
 
 def test_reloading_a_helper_is_enough_for_a_named_file():
@@ -353,7 +272,7 @@ def test_an_edit_of_a_module_that_a_handler_imports_is_noticed():
     assert outcome("solo.py") == ("ok", [])
     write("cord.py", IS_SAFE["violated"])
 
-    assert "cord.py changed" in outcome("solo.py")[1][0]
+    assert outcome("solo.py") == ("violated", [])
 
 
 def test_made_with_has_the_hash_of_the_code_in_memory():
@@ -365,43 +284,21 @@ def test_made_with_has_the_hash_of_the_code_in_memory():
     assert made_with(first.protocol) == made_with(second.protocol)
 
 
-BEFORE_US = """
-import pathlib, time
-time.sleep(0.05)  # file times are coarse
-for name in "cord", "rear", "solo":
-    pathlib.Path(f"{name}.py").touch()
-import cord, solo
-from paxos_des import Scenario
-Scenario(protocol=solo.Member), Scenario(protocol="solo.py")
-"""
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="others don't say when a process started")
-def test_only_a_module_from_before_our_import_may_have_changed():
-    write("solo.py", "import cord, rear, older" + CODES["ok"])
-    write("older.py")
-    warned = python("-c", "import older" + BEFORE_US)[1]
-
-    assert warned.count("may have changed") == warned.count("cord.py may have changed") == 2
-
-
 @pytest.mark.parametrize("position", [0, None])
-def test_a_test_that_gets_the_namesake_of_its_neighbour_is_warned(position):
+@pytest.mark.parametrize("passed", ["solo.Member", "'solo:Member'"])
+def test_a_test_that_gets_the_namesake_of_its_neighbour_is_refused(position, passed):
     for name, code in CODES.items():
         write(f"{name}/solo.py", code)
         sys.path.insert(len(sys.path) if position is None else position, str(Path(name).resolve()))
-        kind = importlib.import_module("solo").Member
-    test = compile("Scenario(protocol=kind)", Path("violated/test_it.py").resolve(), "eval")
+        importlib.import_module("solo")
+    write("violated/test_it.py", f"import paxos_des, solo\npaxos_des.Scenario(protocol={passed})")
 
-    with pytest.warns(InputWarning, match="which hides"):
-        eval(test, {"Scenario": Scenario, "kind": kind})  # noqa: S307 - our own code
+    with pytest.raises(InputError, match=r"import solo gets .*ok"):
+        runpy.run_path("violated/test_it.py")
 
 
 SLEEPER = '''
 from paxos_des import Node, Request
-LIMIT = 1
-def slots(): return 1
-SLOTS = slots()
 class Member(Node):
     def run(self) -> object:
         """Its text
@@ -411,17 +308,15 @@ class Member(Node):
             yield self.sleep(0.5)
 '''
 NOTEBOOK = """
-import pathlib, time, warnings
+import pathlib, time
 from IPython import InteractiveShell
 from paxos_des import simulate
 from paxos_des.workers.made_with import made_with
 cell = InteractiveShell.instance().run_cell
 def show():
     import solo
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        run = simulate("own", protocol=solo.Member, seed=1, requests=2)
-    is_warned = any("old code" in str(one.message) for one in caught)
-    print(run.verdict, is_warned, made_with(run.scenario.protocol)["solo.py"])
+    run = simulate("own", protocol=solo.Member, seed=1, requests=2)
+    print(run.verdict, made_with(run.scenario.protocol)["solo.py"])
 cell("%load_ext autoreload\\n%autoreload 2"), show(), cell("pass")
 for old, new in {!r}:
     time.sleep(0.05)
@@ -435,11 +330,10 @@ for old, new in {!r}:
 def test_a_function_that_autoreload_has_patched_counts_as_new_code():
     serves = "_, asked = yield self.receive(Request); self.learned(1, asked); self.reply(asked)"
     write("solo.py", SLEEPER)
-    edits = [("yield self.sleep(0.5)", serves), ("return 1", "return 2")]
+    edits = [("yield self.sleep(0.5)", serves)]
     lines = python("-c", NOTEBOOK.format(edits))[0].splitlines()
-    first, edited, patched, _, called_at_import = (line.split() for line in lines)
+    first, edited, patched = (line.split() for line in lines)
 
-    assert edited == ["ok", "True", first[2]]
-    assert patched[:2] == ["violated", "False"]
-    assert patched[2] != first[2]
-    assert called_at_import[1] == "True"
+    assert edited == first
+    assert first[0] != patched[0] == "violated"
+    assert patched[1] != first[1]

@@ -3,6 +3,7 @@
 import importlib.util
 import json
 import runpy
+import subprocess
 import sys
 import warnings
 from pathlib import Path
@@ -80,7 +81,7 @@ def test_no_project_silently_gets_the_verdict_of_another(layout, seed):
     for number in range(4):
         seen.add(expected := choose(list(CODES)))
         got = outcome(write_project(f"student{number}", expected, layout))
-        if len(seen) == 1 or layout.startswith("relative"):
+        if len(seen) == 1 or layout == "relative":
             assert got == expected
         else:
             assert got == expected or "its own process" in got
@@ -102,11 +103,14 @@ def class_imported_by_script(folder, *, name, clears):
     return module.Member
 
 
+STUDENTS_TEST = "if False: import solo\nran = simulate(Scenario(protocol=kind, requests=1))"
+
+
 @pytest.mark.parametrize("seed", range(sized(ci=3, full=30)))
 @pytest.mark.parametrize("name", ["solo", "solo_{}"])
 @pytest.mark.parametrize("clears", [False, True])
 @pytest.mark.parametrize("imports_all_first", [False, True])
-def test_a_class_that_the_user_imports_gets_its_verdict_or_a_warning(
+def test_a_class_that_the_user_imports_gets_no_ok_from_another(
     name, clears, imports_all_first, seed
 ):
     expected = Random(seed).sample([*CODES] * 2, 4)  # noqa: S311
@@ -122,30 +126,47 @@ def test_a_class_that_the_user_imports_gets_its_verdict_or_a_warning(
         classes = list(classes)
 
     for kind, folder, verdict in zip(classes, folders, expected, strict=True):
-        in_their_test = compile(
-            "simulate(Scenario(protocol=kind, requests=1))",
-            str(Path(folder, "test_solo.py").resolve()),
-            "eval",
-        )
-        with warnings.catch_warnings(record=True, action="always") as caught:
-            got = eval(in_their_test, globals() | {"kind": kind}).verdict  # noqa: S307
-        assert bool(caught) == (got != verdict), [str(one.message) for one in caught]
+        write(test := f"{folder}/test_solo.py", STUDENTS_TEST)
+        try:
+            with warnings.catch_warnings(action="ignore"):
+                got = runpy.run_path(
+                    test, {"simulate": simulate, "Scenario": Scenario, "kind": kind}
+                )["ran"].verdict
+        except InputError as error:
+            got = "refused" if "its own process" in str(error) else error
+        is_alone = (clears or folder == folders[0]) and not imports_all_first
+        assert got == verdict or (got != "ok" and not is_alone)
 
 
-def test_a_shadowed_helper_makes_the_verdict_unknown():
+@pytest.mark.unbudgeted("fixed bug")
+@pytest.mark.parametrize("stem", ["solo", "solo_{}"])
+def test_a_second_students_test_never_passes_with_the_firsts_helper(stem):
+    code = "from cord import IS_SAFE" + CODE.format("IS_SAFE or node.name")
+    for student, expected in (("ann", "ok"), ("bob", "violated")):
+        name = stem.format(student)
+        write(f"{student}/cord.py", f"IS_SAFE = {expected == 'ok'}")
+        write(f"{student}/{name}.py", code)
+        test = "def test(): assert simulate('own', protocol=Member, requests=1).verdict == 'ok'"
+        imports = f"from paxos_des import simulate\nfrom {name} import Member"
+        write(f"{student}/test_{student}.py", f"{imports}\n{test}")
+
+    command = sys.executable, "-m", "pytest", "-q"
+    printed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+    assert "1 failed, 1 passed" in printed
+    assert "FAILED bob" in printed
+
+
+def test_a_neighbour_wins_over_the_users_path():
     write_project("reference", "ok")
     sys.path.insert(0, str(Path("reference").resolve()))
-    options = "--seeds", "2", "--jobs", "1"
-    file = write_project("student", "violated")
 
-    code, _, said = in_process("fuzz", file, *options)
-    assert (code, "import cord gets" in said) == (3, True)
-    assert in_process("fuzz", "reference/solo.py", *options, "--strict")[0] == 0
+    assert outcome(write_project("student", "violated")) == "violated"
+    assert "its own process" in outcome("reference/solo.py")
 
 
 def test_equal_helpers_are_shared_only_while_they_are_equal():
     assert [outcome(write_project(name, "ok")) for name in ("first", "second")] == ["ok", "ok"]
-    assert "its own process" in outcome(write_project("second", "violated"))
+    assert outcome(write_project("second", "violated")) == "violated"
 
 
 @pytest.mark.parametrize("helper", ["cord", "rope/cord"])
@@ -173,12 +194,13 @@ def test_a_file_that_nothing_imports_blocks_nothing(layout):
     assert outcome(write_project("third", "violated", layout)) == "violated"
 
 
-def test_a_file_that_a_handler_will_import_keeps_its_name():
+def test_a_file_that_a_handler_will_import_is_guarded_too():
     write_project("first", "ok")
     write("first/solo.py", f"def later(): import cord{CODES['ok']}")
     Scenario(protocol="first/solo.py")
 
-    assert "cannot import both" in outcome(write_project("second", "violated"))
+    assert outcome(write_project("second", "violated")) == "violated"
+    assert "its own process" in outcome("first/solo.py")
 
 
 def write_failure(folder, expected, name="solo.py:Member"):
@@ -318,16 +340,14 @@ def test_a_helper_from_another_project_confirms_no_fix():
     file = write_failure("student", "violated")
     write_project("student", "violated")
     write_project("reference", "ok")
-    sys.path.insert(0, str(Path("reference").resolve()))
+    run("reference/solo.py")
 
-    with pytest.warns(InputWarning, match="import cord gets") as said:
-        replayed = replay_failure(Failure.load(file, trust=True))
-    assert (replayed.verdict, "import cord gets" in replayed.reason) == ("unknown", True)
-    assert {warning.filename for warning in said} == {__file__}
+    with pytest.raises(InputError, match="import cord gets"):
+        replay_failure(Failure.load(file, trust=True))
 
 
 @pytest.mark.parametrize("expected", CODES)
-@pytest.mark.parametrize("way", ["shim", "nested shim", "adds its path", "subdirectory", "groups"])
+@pytest.mark.parametrize("way", ["shim", "nested shim", "adds its path", "groups"])
 def test_one_project_is_not_taken_for_two(way, expected):
     protocol, helper = write_project("mine", expected), f"VERDICT = {expected!r}"
     if "shim" in way:
@@ -338,24 +358,13 @@ def test_one_project_is_not_taken_for_two(way, expected):
         write("other/heir.py", "import paxos_des, solo, cord\nclass Heir(solo.Member): ...")
         protocol = f"rear={protocol}:Member,fore=other/heir.py:Heir"
     else:
-        library = str(Path("mine/lib" if way == "subdirectory" else "lib").resolve())
+        library = str(Path("lib").resolve())
         write("mine/cord.py")
         write(f"{library}/cord.py", helper)
-        if way == "subdirectory":
-            sys.path.insert(0, library)
-        else:
-            code = Path(protocol).read_text()
-            write(protocol, f"import sys\nsys.path.insert(0, {library!r})\n{code}")
+        code = Path(protocol).read_text()
+        write(protocol, f"import sys\nsys.path.insert(0, {library!r})\n{code}")
 
     assert outcome(protocol) == expected
-
-
-@pytest.mark.parametrize("test", ['__name__=="__main__"', "'__main__' == __name__"])
-def test_an_import_that_only_a_script_runs_blocks_nothing(test):
-    assert outcome(write_project("first", "ok")) == "ok"
-    write(file := write_project("second", "violated"), f"if {test}: import cord{CODES['violated']}")
-
-    assert outcome(file) == "violated"
 
 
 def test_a_relative_import_does_not_take_the_plain_name():

@@ -4,7 +4,7 @@ from types import CodeType, FrameType
 
 from paxos_des.report.steps.statements import Function, function_of
 from paxos_des.scenario.user_code import homes_of, user_modules
-from paxos_des.support.source_finder import is_installed
+from paxos_des.support.installed import is_installed
 
 
 class ProtocolCode:
