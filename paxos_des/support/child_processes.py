@@ -3,7 +3,7 @@
 import os
 import signal
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from multiprocessing import parent_process, resource_tracker
@@ -39,13 +39,11 @@ def ignore_sigint_in_children() -> Iterator[None]:
 
 
 @contextmanager
-def process_pool(
-    jobs: int, initialize: Callable[[], object] = int
-) -> Iterator[ProcessPoolExecutor]:
-    """Start a pool of `jobs` processes, which call `initialize` before their first task. They end
-    with this process, whatever ends it, and print nothing when they are interrupted.
+def process_pool(jobs: int) -> Iterator[ProcessPoolExecutor]:
+    """Start a pool of `jobs` processes. They end with this process, whatever ends it, and print
+    nothing when they are interrupted.
     """
-    with ProcessPoolExecutor(jobs, initializer=_initialize, initargs=(initialize,)) as pool:
+    with ProcessPoolExecutor(jobs, initializer=_initialize) as pool:
         with ignore_sigint_in_children():
             for started in [pool.submit(int) for _ in range(jobs)]:  # each may start a process
                 started.result()
@@ -61,10 +59,9 @@ def process_pool(
             raise
 
 
-def _initialize(initialize: Callable[[], object]) -> None:
+def _initialize() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     threading.Thread(target=_end_with_parent, daemon=True).start()
-    initialize()
 
 
 def _end_with_parent() -> None:

@@ -52,6 +52,7 @@ KINDS: Mapping[str, Kind] = {
     "stale-code": Kind(
         "You `rerun` a row of a sweep after the code has changed.",
         "Restore the code, or sweep again.", category=InputWarning,
+        skipped_by=dict.fromkeys(("run", "fuzz", "hypothesis", "explore"), "it has no rows"),
     ),
     "never-ran": Kind(
         "A handler (`run`, `on_*`, `handle*` or an overridden Paxos method) never runs.",

@@ -25,6 +25,7 @@ from paxos_des import Node
 class Front(Node):
     def on_request(self, request):
         self.send("back-0", Job(1))
+        self.learned(0, "same")
         self.reply(request)
 """
 

@@ -226,7 +226,7 @@ def test_a_script_that_simulates_can_still_be_imported_whole():
 @pytest.mark.parametrize("is_reversed", [False, True])
 @pytest.mark.parametrize(
     ("prefix", "base"),
-    [("", "rear"), (".", "rear"), ("kit.", "rear"), (".", "kit"), ("kit.", "kit")],,
+    [("", "rear"), (".", "rear"), ("kit.", "rear"), (".", "kit"), ("kit.", "kit")],
 )
 def test_the_files_of_a_package_share_their_classes(is_reversed, base, prefix):
     write("kit/__init__.py")
