@@ -7,6 +7,7 @@ spare name, where its classes still run and pickle.
 
 import linecache
 import sys
+import sysconfig
 import threading
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
@@ -163,8 +164,11 @@ def _import_script(file: Path) -> ModuleType:
     finally:
         sys.path[:] = [entry for entry in sys.path if entry is not home]
         CHOSEN.update((file, Path(entry).resolve()) for entry in {*sys.path} - {*before})
-    if any(hidden.name not in sys.modules for hidden in hidden_files(file, file.parent)):
-        sys.path.insert(0, home)  # a handler will import a neighbour
+    late = {hidden.name for hidden in hidden_files(file, file.parent)} - sys.modules.keys()
+    if late:  # a handler will import these neighbours
+        sys.path.insert(0, home)
+        if late.isdisjoint(sys.stdlib_module_names):
+            sys.path.insert(0, sysconfig.get_path("stdlib"))
     return module
 
 
