@@ -13,7 +13,6 @@ from types import CellType, CodeType, FunctionType
 from paxos_des.errors import STUB_FILE
 from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node import Node
-from paxos_des.node.runtime.own_methods import eventually_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules
 from paxos_des.support.diagnostics import Diagnostic
@@ -66,7 +65,7 @@ class UnusedFunctions(FirstCalls):
     def _watched(self, scenario: Scenario) -> Iterable[FunctionType]:
         roots = _members(scenario)
         for kind in scenario.definition.classes:
-            roots += (*kind.invariants, *eventually_of(kind))
+            roots += (*kind.invariants, *kind.eventually)
         return _users_functions(roots, scenario, follows_names=True)
 
     @property
@@ -84,7 +83,7 @@ class UnusedMethods(UnusedFunctions):
             return
         checks = []
         for kind in scenario.definition.classes:
-            declared = filter(None, (*kind.invariants, *eventually_of(kind), kind.model))
+            declared = filter(None, (*kind.invariants, *kind.eventually, kind.model))
             checks += [ReachableCode(check, follows_classes=False) for check in declared]
         members = _members(scenario, skips_factories=True)
         for method in _users_functions(members, scenario, follows_names=False):

@@ -6,9 +6,9 @@ from itertools import product
 from typing import Any
 
 from paxos_des.names import did_you_mean, group_of
+from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
-from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.rules import NodeCounts
 from paxos_des.scenario.unserved_clients import fit_workload
@@ -51,7 +51,7 @@ def searched_counts(kinds: Mapping[str, type]) -> list[dict[str, int]]:
     sizes = [declared_sizes(kind)[:_SIZES_SEARCHED] or [DEFAULT_NODES] for kind in kinds.values()]
     others = [dict(zip(kinds, counts, strict=True)) for counts in product(*sizes)]
     growing = [group for group, kind in kinds.items() if not declared_sizes(kind)]
-    growing.sort(key=lambda group: declaration_of(kinds[group]) is not None)
+    growing.sort(key=lambda group: kinds[group].nodes_needed is not None)
     others += [usual | {group: size} for group in growing for size in DEFAULT_SIZES]
     return [usual, *(counts for counts in others if counts != usual)]
 
@@ -78,6 +78,8 @@ def fit_groups(
             counts = {}
         elif not counts.keys() <= set(groups):
             allowed = f"a number for each of {', '.join(groups)}"
+            if counts.keys() == {ONLY_GROUP}:
+                allowed += " (to run one class alone, set nodes together with protocol)"
             reject(f"{where}nodes", values["nodes"].to_dict(), allowed)
         inherited = dict(before["nodes"].groups) if before and counts else {}
         counts = usual_counts(protocol.kinds) | inherited | counts

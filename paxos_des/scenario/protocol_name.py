@@ -5,7 +5,8 @@ A file name is enough if the file defines only one node class, one subclass each
 is abstract, has no handlers, or has a name starting with `_`. Nor is a base of all the roles,
 unless it gives the checks something to judge.
 
-A subclass of one of those roles replaces that role, and the protocol keeps its other roles.
+A subclass of one of those roles replaces that role, and the protocol keeps its other roles. If
+those are unclear, the class is refused.
 """
 
 import re
@@ -19,7 +20,7 @@ from types import ModuleType
 from paxos_des.errors import ScenarioError
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
-from paxos_des.node.runtime.own_methods import calls, eventually_of, serves_requests
+from paxos_des.node.runtime.own_methods import calls, serves_requests
 from paxos_des.scenario.own_protocol import (
     ONLY_GROUP,
     Kinds,
@@ -36,8 +37,6 @@ from paxos_des.support.shell_words import quote_word, with_slashes
 
 _SUPPORTING_ROLES = frozenset(("Acceptor", "Learner", "Follower", "Backup", "Participant"))
 """A class with one of these names is not a protocol on its own."""
-_PARTIAL_ROLES = _SUPPORTING_ROLES | {"Leader", "Proposer"}
-"""Beside a supporting role, nor is a class with one of these names."""
 _GROUP = re.compile("[a-z][a-z0-9_]{0,30}")
 _WORD = "[A-Z][a-z]+"
 
@@ -83,33 +82,64 @@ def _protocol_in_file(file: str, where: str) -> str:
 
 
 def whole_protocol(name: str) -> str:
-    """Return the name of a class with the other roles of its protocol, if it extends one role."""
-    if class_names(name).keys() != {ONLY_GROUP}:
+    """Return the name of a class with the other roles of its protocol, if it extends one role.
+    Refuse it if those roles are unclear. As `node=CLASS`, it is meant to run alone.
+    """
+    if class_names(name) != {ONLY_GROUP: name.strip()}:
         return name
     kind = definition_of(name).kinds.get(ONLY_GROUP)
     if kind is None:
         return name
-    if groups := _protocol_around(kind):
+    if groups := _declared_around(kind) or _protocol_around(kind):
         return _name_of_groups(groups, {kind: name})
-    for base, module in _bases_of(kind):
-        if base.__name__ in _PARTIAL_ROLES and module.__name__ != kind.__module__:
-            _refuse_unclear_role(name, kind, base, module)
-    return name
-
-
-def _refuse_unclear_role(name: str, kind: type[Node], base: type[Node], module: ModuleType) -> None:
-    """Refuse to run one role alone just because the other classes in its file are unclear."""
-    classes = _original_classes(module)
-    roles = {role: classes[one] for role, one in _roles_of(classes).items()}
-    extended = [one for one in roles.values() if issubclass(kind, one)]
-    if len(roles) > 1 and extended == [base] and not _SUPPORTING_ROLES.isdisjoint(roles):
-        groups = {_group_name(role): kind if one is base else one for role, one in roles.items()}
+    origin = NameOrigin.of(name)
+    is_object = bool(origin and origin.given)
+    if groups := _with_other_roles([kind]) or _possible_roles(kind, is_object=is_object):
         option = f"--protocol {quote_word(_name_of_groups(groups, {kind: name}))}"
         message = (
-            f"protocol: cannot tell which classes of {module.__name__} run beside {kind.__name__}; "
+            f"protocol: cannot tell which classes run beside {kind.__name__}; "
             f"list them, as in {option} (or set nodes=3 to run it alone)"
         )
         raise ScenarioError(message)
+    return name
+
+
+def _declared_around(kind: type[Node]) -> Kinds:
+    """Return the dict of groups that lists a base of a class, with the class in that role. Return
+    none if the base's module has no such dict, or different ones.
+    """
+    for base, module in _bases_of(kind):
+        declared = filter(_is_protocol, vars(module).values())
+        found = [groups for groups in declared if base in groups.values()]
+        if found and all(groups == found[0] for groups in found):
+            return {group: kind if role is base else role for group, role in found[0].items()}
+    return {}
+
+
+def _is_protocol(groups: object) -> bool:
+    """Return whether a value is a dict of several roles, rather than a table of alternatives."""
+    if type(groups) is not dict or len(groups) <= 1:
+        return False
+    if not all(isinstance(kind, type) and issubclass(kind, Node) for kind in groups.values()):
+        return False
+    has_names = all(isinstance(name, str) and _GROUP.fullmatch(name) for name in groups)
+    return has_names and not all(map(serves_requests, groups.values()))
+
+
+def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:
+    """Return the classes beside a base of a class that may be other roles, with the class itself.
+    A test module or a notebook has many unrelated classes, so its own are not counted.
+    """
+    for base, module in _bases_of(kind):
+        if is_object and module.__name__ == kind.__module__:
+            continue
+        classes = _original_classes(module)
+        roles = {role: classes[one] for role, one in _roles_of(classes).items()}
+        extended = [one for one in roles.values() if issubclass(kind, one)]
+        are_alternatives = all(map(serves_requests, roles.values()))
+        if len(roles) > 1 and extended == [base] and not are_alternatives:
+            return {_group_name(role): kind if one is base else one for role, one in roles.items()}
+    return {}
 
 
 def _groups_among(classes: dict[str, type[Node]], seen: Collection[ModuleType] = ()) -> Kinds:
@@ -142,9 +172,9 @@ def _protocol_around(kind: type[Node]) -> Kinds:
     groups = _with_other_roles([kind])
     if any(group.capitalize() in _SUPPORTING_ROLES for group in groups):
         return groups
-    # The classes beside a variant are often unrelated, and those beside a server are optional.
+    # The classes beside a variant are often unrelated.
     is_beside = sum(one.__module__ == kind.__module__ for one in groups.values()) > 1
-    return {} if not groups or is_beside or _has_outcome(kind) else groups
+    return {} if is_beside else groups
 
 
 def _bases_of(kind: type[Node]) -> Iterator[tuple[type[Node], ModuleType]]:
@@ -222,7 +252,7 @@ def _are_roles(classes: dict[str, type[Node]]) -> bool:
 
 def _has_outcome(kind: type[Node]) -> bool:
     """Return whether a class gives the checks something to judge, as each whole protocol does."""
-    has_checks = bool(kind.invariants or eventually_of(kind))
+    has_checks = bool(kind.invariants or kind.eventually)
     return has_checks or serves_requests(kind) or calls(kind, "learned")
 
 

@@ -7,7 +7,7 @@ from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.errors import InputError, NotSimulatedError
-from paxos_des.node.runtime.own_methods import ignores_requests
+from paxos_des.node.runtime.own_methods import serves_requests
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.groups import DEFAULT_NODES, declared_sizes
 from paxos_des.scenario.scenario import Scenario, pluralize
@@ -50,8 +50,7 @@ def stall_advice(failure: Failure) -> str | None:
     scenario, kinds = failure.scenario, failure.scenario.definition.kinds
     if not kinds or failure.check not in deadline_checks(scenario):
         return None
-    asked = [kind for group, kind in kinds.items() if group in scenario.groups_asked]
-    if scenario.requests and asked and all(map(ignores_requests, asked)):
+    if scenario.requests and not any(map(serves_requests, kinds.values())):
         return _TAKES_NO_REQUESTS
     # The watch keeps these runs from warning about the settings that they change.
     with suppress(InputError, NotSimulatedError), SettingsWatch(scenario).watching():
