@@ -136,7 +136,8 @@ def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:
         classes = _original_classes(module)
         roles = {role: classes[one] for role, one in _roles_of(classes).items()}
         extended = [one for one in roles.values() if issubclass(kind, one)]
-        are_alternatives = all(map(serves_requests, roles.values()))
+        all_serve = all(map(serves_requests, roles.values()))
+        are_alternatives = all_serve and _SUPPORTING_ROLES.isdisjoint(roles)
         if len(roles) > 1 and extended == [base] and not are_alternatives:
             return {_group_name(role): kind if one is base else one for role, one in roles.items()}
     return {}

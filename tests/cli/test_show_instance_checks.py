@@ -19,14 +19,14 @@ class Evaluated(Node):
         self.is_busy = True
 
 
-class Unevaluated(Evaluated):
+class CallsThem(Evaluated):
     def debug(self):
         for invariant in self.invariants:
             invariant([self])
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("protocol", [Evaluated, Unevaluated])
+@pytest.mark.parametrize("protocol", [Evaluated, CallsThem])
 def test_a_step_of_the_trace_is_shown(protocol, tmp_path):
     path = tmp_path / "trace.jsonl"
     simulate(Scenario(protocol=protocol, nodes=1, horizon="20ms")).trace.save(path)

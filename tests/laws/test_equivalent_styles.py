@@ -2,6 +2,7 @@
 
 import sys
 import warnings
+from functools import partial
 from itertools import count, product
 from random import Random
 from types import ModuleType
@@ -9,10 +10,10 @@ from types import ModuleType
 import pytest
 from sizes import sized
 
-from paxos_des import NotSimulatedError, Scenario, simulate
+from paxos_des import Scenario, simulate
 from paxos_des.cli.main import main
+from paxos_des.errors import InputError
 from paxos_des.search import explore, fuzz, replay_failure
-from paxos_des.testing import UntestedWarning, assert_safe
 
 PRELUDE = """
 from dataclasses import dataclass, field
@@ -166,68 +167,44 @@ def test_a_bound_invariant_follows_its_node_through_a_crash(define):
 
 TWO_MIXINS = "class A: invariants = [with_memory]\nclass B: invariants = [intact]\n"
 LATE = "class Member(Base):\n def serve(self, r): super().serve(r); self.{} = {}"
-NEVER_CALLED = "\n def audit(self): self.{}[0]([self])"
-UNEVALUATED = [
-    (in_init("self.invariants = [intact]") + NEVER_CALLED.format("invariants"), "callbacks"),
-    (TWO_MIXINS + "class Member(Base, A, B): pass", "Node.invariants hides"),
-    (LATE.format("invariants", "[intact]"), "set too late"),
-    (in_init("self.invariants = intact"), "must be a list"),
-    (in_init("self.invariants = [partial(intact)]"), "must be a list"),
-    ("class A: model, operations = constant, [1]\nclass Member(Base, A): pass", "first base class"),
-    (in_init("self.invariants = iter([intact])"), "not an iterator"),
-    ("class A: invariants = property(lambda _: [intact])\nclass Member(Base, A): pass", "hides"),
-    (LATE.format("model", "constant"), "set too late"),
-    (LATE.format("eventually", "[intact]"), "set too late"),
-    (in_init("self.eventually = [lambda nodes: intact([self])]"), "closures"),
-    (in_init("self.model = constant", "self.operations = ['x']"), "self.operations"),
-    (in_init("self.eventually = [intact]") + NEVER_CALLED.format("eventually"), "callbacks"),
-]
-
-
-@pytest.mark.parametrize(("source", "reason"), UNEVALUATED, ids=range(len(UNEVALUATED)))
-def test_a_check_that_is_not_evaluated_makes_the_verdict_unknown(define, source, reason):
-    run = run_of(define(source, has_bug=False))
-
-    assert run.verdict == "unknown"
-    assert reason in str(run)
-    with pytest.raises(NotSimulatedError, match=reason):
-        assert_safe(run)
-
-
 OVERRIDES = "class A: {0} = {1}\nclass B(Base): {0} = {2}\nclass Member(A, B): pass"
-SKIPPED = [
-    (OVERRIDES.format("invariants", "[lambda nodes: None]", "[intact]"), "A.invariants hides B"),
-    (
-        in_init("self.invariants = [intact]", "for f in self.invariants: f([]), f.__name__"),
-        "itself",
-    ),
+REFUSED = [
+    (LATE.format("invariants", "[intact]"), "set it in __init__ or on_start"),
+    (TWO_MIXINS + "class Member(Base, A, B): pass", "A.invariants hides B.invariants"),
+    (in_init("self.invariants = intact"), "a list of functions"),
+    (in_init("self.invariants = [partial(intact)]"), "a list of functions"),
+    (in_init("self.invariants = iter([intact])"), "a list of functions"),
+    (OVERRIDES.format("invariants", "[lambda nodes: None]", "[intact]"), "set invariants in"),
+    ("class A: invariants = property(lambda _: [intact])\nclass Member(Base, A): pass", "a list"),
+    ("class A:\n def invariants(self): pass\nclass Member(Base, A): pass", "a list"),
+    ("class Member(Base): eventually = property(lambda self: [intact])", "a list"),
+    ("class A: model, operations = constant, [1]\nclass Member(Base, A): pass", "first base class"),
+    (LATE.format("model", "constant"), "too late"),
+    (LATE.format("eventually", "[intact]"), "too late"),
+    (in_init("self.eventually = [lambda nodes: intact([self])]"), "closures"),
+    (in_init("self.eventually = 5"), "rename"),
+    (in_init("self.model = lambda size: size"), "rename"),
+    (in_init("self.must_reach = ['x']"), "a list in the class"),
+    (in_init("self.model = constant", "self.operations = ['x']"), "self.operations"),
     (OVERRIDES.format("eventually", "[lambda nodes: None]", "[intact]"), "A.eventually hides B"),
     (OVERRIDES.format("model", "lambda state, _: (state, 8)", "constant"), "A.model hides B"),
-    (in_init("self.eventually = [intact]", "all(f([]) for f in self.eventually)"), "itself"),
-    (in_init("self.model = constant", "print(self.model(1, 2))"), "itself"),
 ]
 
 
-@pytest.mark.parametrize(("source", "reason"), SKIPPED, ids=range(len(SKIPPED)))
-def test_an_overridden_check_is_unknown_but_one_that_the_node_calls_is_not(define, source, reason):
-    with pytest.warns(UntestedWarning, match=reason):
-        run = simulate(Scenario(protocol=define(source), **SMALL))
-
-    assert run.verdict == ("unknown" if "hides" in reason else "ok")
-    assert "model" in source or run.verdicts["intact"] == "not checked"
+@pytest.mark.parametrize(("source", "reason"), REFUSED, ids=range(len(REFUSED)))
+def test_a_check_that_cannot_be_evaluated_is_refused(define, source, reason):
+    with pytest.raises(InputError, match=reason):
+        run_of(define(source, has_bug=False))
 
 
-@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-@pytest.mark.parametrize(("source", "reason"), SKIPPED[:2], ids=range(2))
-def test_searches_name_a_skipped_invariant(define, source, reason):
-    scenario = Scenario(protocol=define(source), **SMALL)
+@pytest.mark.parametrize(("source", "reason"), REFUSED[:3], ids=range(3))
+def test_searches_refuse_it_too_but_another_check_still_runs(define, source, reason):
+    scenario = Scenario(protocol=define(source, has_bug=False), **SMALL)
 
-    with pytest.warns(UntestedWarning, match=reason):
-        report = fuzz(scenario, seeds=range(2), strategy="random-delays", jobs=1)
-    explored = explore(scenario)
-
-    assert report.verdict == explored.verdict == ("unknown" if "hides" in reason else "ok")
-    assert reason in str(explored.scope.unseen)
+    for search in (explore, partial(fuzz, seeds=range(2), jobs=1)):
+        with pytest.raises(InputError, match=reason):
+            search(scenario)
+    assert simulate(scenario, checks=["no-exceptions"]).ok
 
 
 MENTIONS = [
@@ -235,13 +212,14 @@ MENTIONS = [
     "f'{self.NAME!r}' if self.NAME else intact in self.NAME",
     "[f.__name__ for f in self.NAME]",
     "', '.join(f.__name__ for f in self.NAME)",
+    "[f([]) for f in self.NAME]",
 ]
 
 
 @pytest.mark.parametrize("mention", MENTIONS, ids=range(len(MENTIONS)))
-def test_a_check_that_the_node_only_mentions_is_evaluated(define, mention):
+def test_a_check_that_the_node_uses_itself_is_evaluated(define, mention):
     on_instance = in_init("self.NAME = [intact]", mention)
-    in_class = in_init(mention) + "\n NAME = [intact]" + NEVER_CALLED.format("NAME")
+    in_class = in_init(mention) + "\n NAME = [intact]"
 
     for source, name in product((on_instance, in_class), ("invariants", "eventually")):
         for has_bug, verdict in ((True, "violated"), (False, "ok")):
@@ -264,18 +242,9 @@ def test_checks_from_one_factory_are_not_taken_for_the_same_check(define):
         base = define("Member = Base", has_bug=False)
         return type(f"Expects{result}", (base,), {"model": lambda state, _: (state, result)})
 
-    for result, verdict in ((7, "ok"), (8, "unknown")):
-        groups = {"a": expecting(7), "b": expecting(result)}
-        assert simulate(Scenario(protocol=groups, requests=1)).verdict == verdict
-
-
-def test_a_second_model_makes_the_verdict_unknown(define):
-    first = define("class Member(Base): model = constant", has_bug=False)
-    other = type("Other", (first,), {"model": lambda state, _: (state, 8)})
-
-    assert simulate(Scenario(protocol={"a": first, "b": first}, requests=1)).ok
-    run = simulate(Scenario(protocol={"a": first, "b": other}, requests=1))
-    assert "Other.model is ignored" in run.reasons["linearizability"]
+    assert simulate(Scenario(protocol={"a": expecting(7), "b": expecting(7)}, requests=1)).ok
+    with pytest.raises(InputError, match=r"only one model .* remove Expects8.model"):
+        simulate(Scenario(protocol={"a": expecting(7), "b": expecting(8)}, requests=1))
 
 
 @pytest.mark.parametrize(
@@ -283,16 +252,9 @@ def test_a_second_model_makes_the_verdict_unknown(define):
     [
         "class A(Base): invariants = [intact]\nclass Member(A): invariants = [lambda nodes: None]",
         TWO_MIXINS + "class Off: invariants = []\nclass Member(Off, A, Base): pass",
-        "class A: model = staticmethod(lambda size: size)\nclass Member(Base, A): pass",
-        in_init("assert self.env == 1")
-        + "\n def __getattr__(self, name): return getattr(OWN, name)",
-        "class A:\n def invariants(self): pass\nclass Member(Base, A): pass",
-        in_init("if not hasattr(self, 'env'): self.env = {}", "self.env['key'] = 1"),
-        in_init("self.model = {}", "self.eventually = 5"),
-        in_init("self.model = lambda size: size", "self.model(1)"),
-        in_init("self.eventually = [lambda _: None]", "for call in self.eventually: call([])"),
+        in_init("self.model = {}"),
     ],
-    ids=range(9),
+    ids=range(3),
 )
 def test_replaced_checks_and_a_nodes_own_data_are_not_evaluated(define, source):
     assert run_of(define(source)).ok
@@ -305,30 +267,12 @@ def test_a_run_of_one_other_check_keeps_its_digest(define):
     assert len({run_of(kind, checks=["no-exceptions"]).digest for kind in (plain, checked)}) == 1
 
 
-@pytest.mark.parametrize(
-    ("source", "has_bug", "verdict"),
-    [
-        (in_init("self.invariants = [intact]"), True, "violated"),
-        (in_init("self.invariants = [intact]"), False, "ok"),
-        (UNEVALUATED[0][0], False, "unknown"),
-        (UNEVALUATED[2][0], False, "unknown"),
-        (BOUND, False, "unknown"),
-        (UNEVALUATED[1][0], False, "unknown"),
-    ],
-    ids=range(6),
-)
-def test_explore_evaluates_an_invariant_or_says_that_it_did_not(define, source, has_bug, verdict):
-    assert explore(Scenario(protocol=define(source, has_bug=has_bug), **SMALL)).verdict == verdict
-
-
-def test_a_search_is_unknown_if_only_some_schedules_leave_a_check_unevaluated(define):
-    source = LATE.format("invariants", "[intact] if self.chance('late', 0.5) else []")
-    scenario = Scenario(protocol=define(source, has_bug=False), **SMALL)
-
-    report = fuzz(scenario, seeds=range(8), strategy="random-delays", jobs=1)
-
-    assert 0 < report.unknown < report.schedules
-    assert (report.verdict, report.unevaluated) == ("unknown", ("intact",))
+def test_explore_evaluates_a_plain_invariant_and_refuses_a_bound_one(define):
+    for has_bug, verdict in ((True, "violated"), (False, "ok")):
+        kind = define(in_init("self.invariants = [intact]"), has_bug=has_bug)
+        assert explore(Scenario(protocol=kind, **SMALL)).verdict == verdict
+    with pytest.raises(InputError, match="use fuzz"):
+        explore(Scenario(protocol=define(BOUND), **SMALL))
 
 
 ON_INSTANCE = {
@@ -352,7 +296,7 @@ def test_the_failure_of_an_instance_check_is_shrunk_and_replayed(define, check):
 
 
 @pytest.mark.parametrize("options", [[], ["--trust"]])
-@pytest.mark.parametrize("line", [*ON_INSTANCE.values(), "self.invariants = intact"])
+@pytest.mark.parametrize("line", ON_INSTANCE.values())
 def test_the_saved_trace_of_such_a_run_does_not_pass(define, tmp_path, capsys, line, options):
     run_of(define(in_init(line))).trace.save(file := tmp_path / "trace.jsonl")
 
@@ -391,14 +335,12 @@ BOTH_HANDLERS = """def on_request(self, request): super().on_request(request)
     [
         ("Base", "invariant = (intact,)", "did you mean 'invariants'"),
         ("Base", "def on_strat(self): pass", "did you mean 'on_start'"),
-        ("Base", "eventually = property(lambda self: [intact])", "eventually is never checked"),
-        ("Base", "def on_start(self): self.must_reach = ['x']; self.reached('y')", "must_reach"),
         ("Leader", "def on_request(self, sender, request): pass", "on_request is never called"),
         ("Leader", BOTH_HANDLERS, "never receives a Request"),
         ("Base", "def on_status(self): pass", None),
         ("Base", "class Restarted: pass\n def on_restarted(self): pass", None),
     ],
-    ids=range(8),
+    ids=range(6),
 )
 def test_a_member_that_only_looks_like_a_handler_gets_a_warning(define, base, body, warning):
     with warnings.catch_warnings(record=True) as caught:

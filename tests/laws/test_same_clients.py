@@ -9,6 +9,7 @@ from shell import in_process
 
 import paxos_des
 from paxos_des import Node, Request, Scenario, simulate
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import as_scenario
 from paxos_des.search import explore
 from paxos_des.search.drawing.fitter import Fitter
@@ -66,13 +67,6 @@ class CallsThroughClass:
         Node.reply(self, (yield self.receive())[1])
 
 
-class HasAlias:
-    respond = Node.reply
-
-    def step(self):
-        self.respond((yield self.receive())[1])
-
-
 class Replicates:
     def step(self):
         _, request = yield self.receive(Request)
@@ -101,13 +95,6 @@ class RelaysWhenReady:
     def step(self):
         if (message := (yield self.receive())[1]) != "ready":
             self.send("back-0", message)
-
-
-class Gossips:
-    def step(self):
-        self.send("front-0", {"rumour": 1})
-        self.storage["last"] = (yield self.receive())[1]["rumour"]
-        yield self.sleep(0.1)
 
 
 class Stores:
@@ -170,11 +157,6 @@ def workload_of(scenario):
     [
         (Replicates, Stores, ("front",)),
         (Delegates, RepliesLater, ("front",)),
-        (ServesAnything, Stores, ("front",)),
-        (WrapsCalls, Stores, ("front",)),
-        (CallsThroughClass, Stores, ("front",)),
-        (HasAlias, Stores, ("front",)),
-        (Wraps, Unwraps, ("front",)),
         (Ticks, Stores, ()),
     ],
 )
@@ -189,33 +171,34 @@ def test_clients_contact_the_same_groups_in_every_style(front, back, asked):
         assert asked or simulate(run.scenario, requests=0).ok
 
 
-@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize("role", [Serves, ServesAnything, WrapsCalls, CallsThroughClass])
+def test_clients_contact_the_only_group_in_every_style(role):
+    for style in STYLES:
+        assert simulate(CALM, protocol=node_class(role, style), seed=0).stats.answered == 6
+
+
 @pytest.mark.parametrize(
-    ("front", "back", "styles"),
+    ("front", "back"),
     [
-        (Relays, Serves, STYLES),
-        (Relays, ServesAnything, [Run]),
-        (ServesAnything, Serves, STYLES),
-        (ServesWhenReady, Announces, STYLES),
-        (Gossips, Serves, [EnvProcess, StartProcess]),
+        (Relays, Serves),
+        (Relays, ServesAnything),
+        (ServesAnything, Serves),
+        (ServesAnything, Stores),
+        (ServesWhenReady, Announces),
+        (Wraps, Unwraps),
+        (WrapsInDict, RepliesLater),
+        (Serves, Serves),
     ],
 )
-def test_clients_find_the_front_end_of_two_groups(front, back, styles):
-    for style in styles:
+def test_clients_ask_is_required_if_several_groups_could_be_asked(front, back):
+    for style in STYLES:
         protocol = {"front": node_class(front, style), "back": node_class(back, Run)}
+        scenario = CALM.replace(protocol=protocol)
 
-        run = simulate(CALM, protocol=protocol, seed=0)
-
-        assert (run.verdict, run.stats.answered) == ("ok", 6)
-
-
-@pytest.mark.parametrize("style", [EnvProcess, StartProcess])
-def test_clients_leave_the_back_end_of_a_relay_with_run_alone(style):
-    protocol = {"front": node_class(WrapsInDict, Run), "back": node_class(RepliesLater, style)}
-
-    run = simulate(CALM, protocol=protocol, seed=0)
-
-    assert (run.verdict, run.stats.answered) == ("ok", 6)
+        for tool in (simulate, explore):
+            with pytest.raises(ScenarioError, match=r"front or back; set it .* clients_ask=front"):
+                tool(scenario)
+        assert simulate(scenario, clients_ask="front", seed=0).stats.answered == 6
 
 
 @pytest.mark.parametrize("style", STYLES)

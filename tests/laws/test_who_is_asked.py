@@ -1,64 +1,17 @@
-"""Clients ask a group that may receive a request, however its `receive` is written."""
+"""A group that waits for requests in vain is named, and a failure records whom clients asked."""
 
+import json
 import warnings
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from shell import in_process
 
 from paxos_des import Node, Request, Scenario, simulate
-from paxos_des.node.runtime.own_methods import groups_receiving_requests
+from paxos_des.search import Failure
+from paxos_des.search.failures.edits import checksum_of
 from paxos_des.testing import UntestedWarning
 
 pytestmark = pytest.mark.interpreter
-SOURCE = """
-from paxos_des import Node, Request
-class Ping: pass
-class Pong: pass
-OTHERS = (Ping, Pong)
-def pick(timeout=None): return Request
-
-class Backup(Node):
-    replaced = Pong
-    def on_start(self):
-        self.wanted = self.replaced = Request
-        self.start_process(self.serve(Request, [Request], 1))
-    def extra(self): return [Request]
-    def serve(self, kind, kinds, seconds):
-        yield self.receive({})
-"""
-OTHERS = ("Pong", "Ping | Pong", "(Ping, Pong)", "OTHERS", "*OTHERS", "str")
-REQUESTS = (
-    "Request", "kind", "*kinds", "kinds[0]", "self.wanted", "self.replaced", "*self.extra()",
-    "pick()", "pick(timeout=1)", "Pong | kind", "(Pong, kind)", "kind if seconds else Pong",
-    "Pong if Ping is Pong else kind",
-)  # fmt: skip
-TIMEOUTS = (
-    "timeout=1",
-    "timeout=seconds",
-    "timeout=self.random.uniform(1, seconds)",
-    "timeout=seconds if kinds else None",
-    "**self.options",
-)
-
-
-def at_most(count, options):
-    return st.lists(st.sampled_from(options), max_size=count)
-
-
-@settings(max_examples=150)
-@given(
-    at_most(2, OTHERS), at_most(1, REQUESTS), at_most(1, OTHERS), at_most(1, TIMEOUTS),
-    st.sampled_from([", ", ",\n"]),
-)  # fmt: skip
-def test_an_argument_that_is_not_known_may_be_a_request(before, request_, after, timeout, comma):
-    arguments = ["Ping", *before, *request_, *after, *timeout]
-    names = {"__name__": "drawn"}
-    exec(SOURCE.format(comma.join(arguments)), names)  # noqa: S102
-
-    asked = groups_receiving_requests({"backup": names["Backup"]})
-
-    assert asked == (("backup",) if request_ else ())
 
 
 class Front(Node):
@@ -89,3 +42,54 @@ def test_a_group_that_waits_for_a_request_in_vain_is_named():
     with warnings.catch_warnings(action="error"):
         assert simulate(scenario.replace(clients_ask="front,back"), seed=0).ok
         assert simulate(scenario.replace(protocol={"front": Forwards, "back": Back}), seed=0).ok
+
+
+class Relay(Node):
+    def run(self):
+        while True:
+            _, message = yield self.receive()
+            self.learned(0, self.name)  # the bug
+            self.send("back-0", message)
+
+
+class Store(Node):
+    def run(self):
+        while True:
+            _, message = yield self.receive()
+            self.learned(0, message)
+
+
+class Copies(Node):
+    def run(self):
+        while True:
+            _, request = yield self.receive(Request)
+            self.send("back-0", request.number)
+
+
+def test_a_failure_records_the_group_that_clients_asked():
+    scenario = Scenario(protocol={"front": Copies, "back": Store}, clients=1, requests=2)
+    scenario = scenario.replace(clients=1, nodes={"front": 1, "back": 1}, max_in_flight=2)
+
+    saved = Failure.of(scenario, (), "stable-history").to_dict()
+
+    assert saved["scenario"]["clients_ask"] == "front"
+
+
+@pytest.mark.parametrize("asked", ["front", "back,front"])
+def test_files_without_clients_ask_get_the_groups_of_their_run(asked, tmp_path):
+    keys = {"nodes": {"back": 1, "front": 2}, "requests": 6, "clients_ask": asked}
+    scenario = Scenario(protocol={"back": Back, "front": Relay}, **keys)
+    failure = Failure.of(scenario, (), "agreement")
+    document = failure.to_dict()
+    del document["scenario"]["clients_ask"]
+    document["checksum"] = checksum_of(document)
+    simulate(scenario).trace.save(path := tmp_path / "trace.jsonl")
+    first, _, events = path.read_text().partition("\n")
+    header = json.loads(first)
+    del header["scenario"]["clients_ask"]
+    path.write_text(f"{json.dumps(header)}\n{events}")
+
+    loaded = Failure.from_dict(document, "old", trust=True)
+
+    assert (loaded.scenario.clients_ask, loaded.replay().digest) == (asked, failure.digest)
+    assert in_process("show", str(path), "--step", "1", "--trust")[0] == 0

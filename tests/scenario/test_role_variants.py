@@ -10,6 +10,7 @@ import pytest
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import as_scenario
 
 BODIES = {
@@ -57,7 +58,7 @@ PAXOS = "Acceptor helps, Leader serves"
             "leader=LeaderNode acceptor=Mine",
         ),
         ("Front serves, Cache helps", "Mine(Cache)", "front=Front cache=Mine"),
-        ("Raft serves, Monitor helps", "Mine(Raft)", "node=Mine"),
+        ("Raft serves, Monitor helps", "Mine(Raft)", "raft=Mine monitor=Monitor"),
         ("Raft serves, Zab serves", "Mine(Raft)", "node=Mine"),
         (f"{PAXOS}, Learner helps", "Mine(Acceptor,Leader)", "node=Mine"),
     ],
@@ -103,6 +104,32 @@ def test_the_refusal_of_unclear_roles_has_options_that_work():
     assert_refuses("set nodes=3", said)
     assert classes_of(Scenario(protocol=protocol)) == "acceptor=Mine leader=Leader"
     assert in_process("fuzz", file, "--set=nodes=3", "--seeds=1", "--jobs=1")[0] == 0
+
+
+@pytest.mark.parametrize("is_beside", [False, True])
+@pytest.mark.parametrize("role", ["Boss", "Worker", "Auditor"])
+def test_a_subclass_of_one_of_three_roles_never_runs_alone(role, is_beside):
+    roles, variant = "Boss serves, Worker helps, Auditor helps", f"Mine({role}) helps"
+    file = write(f"{roles}, {variant}") if is_beside else write(variant, imports=write(roles))
+
+    assert_refuses(f"{role.lower()}={file}:Mine", in_process("run", f"{file}:Mine"))
+
+
+def test_a_dict_of_groups_says_which_role_a_subclass_replaces():
+    original = Path(write("Boss serves, Worker helps, Auditor helps"))
+    original.write_text(original.read_text() + "GROUPS = {'top': Boss, 'hand': Worker}")
+    file = write("Mine(Worker) helps", imports=original.name)
+
+    assert classes_of(Scenario(protocol=file)) == "top=Boss hand=Mine"
+
+
+def test_the_group_node_runs_the_class_alone():
+    file = write("Mine(Leader) helps", imports=write(PAXOS))
+
+    for protocol in (f"node={file}:Mine", {"node": import_module(Path(file).stem).Mine}):
+        assert classes_of(Scenario(protocol=protocol)) == "node=Mine"
+    with pytest.raises(ScenarioError, match="set nodes together with protocol"):
+        Scenario(protocol=file).replace(nodes=5)
 
 
 def test_a_number_of_nodes_runs_the_class_alone():
