@@ -6,6 +6,7 @@ from itertools import product
 from typing import Any
 
 from paxos_des.names import did_you_mean, group_of
+from paxos_des.node import Node
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
@@ -41,7 +42,7 @@ def usual_counts(kinds: Mapping[str, type]) -> dict[str, int]:
     return counts
 
 
-def searched_counts(kinds: Mapping[str, type]) -> list[dict[str, int]]:
+def searched_counts(kinds: Mapping[str, type[Node]]) -> list[dict[str, int]]:
     """Return the values of `nodes` that searches try, starting with the usual one.
 
     The smallest declared sizes are combined freely. Other groups grow one at a time, so that a

@@ -122,8 +122,10 @@ def _is_protocol(groups: object) -> bool:
         return False
     if not all(isinstance(kind, type) and issubclass(kind, Node) for kind in groups.values()):
         return False
+    if any(issubclass(kind, other) for kind, other in permutations(groups.values(), 2)):
+        return False
     has_names = all(isinstance(name, str) and _GROUP.fullmatch(name) for name in groups)
-    return has_names and not all(map(serves_requests, groups.values()))
+    return has_names and not all(map(_has_outcome, groups.values()))
 
 
 def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:

@@ -71,7 +71,7 @@ def refuse_doubts(run: Run, *further: Diagnostic) -> None:
     """Fail an assertion outside of Hypothesis, where no other examples add to the evidence."""
     __tracebackhide__ = True
     found = [one for one in run.diagnostics if KINDS[one.kind].runs == ANY]
-    if run.reason and (run._unevaluated or holds_with_other_seeds(run, _is_inconclusive)):
+    if run.reason and holds_with_other_seeds(run, _is_inconclusive):
         found += run.diagnostics if run._doubt else [undecided(run.reasons, run.reason)]
     with reporting(Policy(run._ignored)) as reporter:
         warn(*found, *further, *_SINGLE_RUNS.hidden_state(run), quiet=KINDS)

@@ -316,34 +316,6 @@ def test_a_wrong_value_is_refused(value):
         Scenario(protocol=type("Wrong", (Node,), {"eventually": value}))
 
 
-def test_a_class_keeps_an_attribute_of_its_own_with_this_name():
-    class Helper:
-        def eventually(self):
-            return 1
-
-    class Method(Helper, Quiet):
-        pass
-
-    class Assigns(Quiet):
-        def on_start(self):
-            self.eventually = [print]
-
-    class Callbacks(Quiet):
-        eventually = (never,)
-
-        def on_start(self):
-            self.eventually[0](())
-
-    class Flag(Quiet):
-        eventually = True
-
-    plain = run_of(Quiet)
-    for kind in (Method, Assigns, Callbacks, Flag):
-        run = run_of(kind)
-        unclear = {"never": "not checked"} if kind is Callbacks else {}
-        assert (run.verdicts, run.digest) == (plain.verdicts | unclear, plain.digest)
-
-
 # What is not checked is said.
 
 

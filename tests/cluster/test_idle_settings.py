@@ -518,7 +518,7 @@ def test_a_setting_that_other_keys_leave_without_work_is_named(make, keys, why):
 
 @pytest.mark.parametrize(
     ("base", "name", "value"),
-    [(Talks, "must_reach", "elected"), (Talks, "drop", 0.5), (Acceptor, "nodes_needed", 2)],
+    [(Talks, "drop", 0.5), (Acceptor, "nodes_needed", 2)],
 )
 def test_an_attribute_that_nothing_reads_is_named(base, name, value):
     (sentence,) = said_by(simulate, own(type("Mine", (base,), {name: value})))

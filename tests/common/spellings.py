@@ -24,28 +24,6 @@ class Diverges(Node):
         self.value = self.name
 
 
-def announce(nodes):
-    nodes[0].value = "announced"
-
-
-class CallsBack(Node):
-    """Its `eventually`, `must_reach` and `nodes_needed` are its own."""
-
-    eventually = (announce,)
-    must_reach = nodes_needed = ("node-0",)
-
-    def on_start(self):
-        self.value = self.name
-        self.set_timer("later", 1)
-
-    def on_timer(self, _):
-        self.eventually[0]([self])
-        self.send(self.must_reach + self.nodes_needed, Hello())
-
-    def on_message(self, sender, message):
-        pass
-
-
 class Greets(Node):
     def on_start(self):
         self.start_process(self.greet())
@@ -128,22 +106,6 @@ def ticks(node):
 class RefusesRequests(Leader):
     def on_request(self, request):
         assert request.number < 1, "a second request has arrived"
-
-
-class HasHelpers(Leader):
-    """Its `run` and `on_request` are no handlers."""
-
-    def on_start(self):
-        Leader.on_start(self)
-        self.start_process(self.run())
-        self.on_request(7)
-
-    def run(self):
-        yield self.sleep(0.001)
-        self.emit(Hello())
-
-    def on_request(self, number):
-        assert number == 7
 
 
 # Models of a register. All but the first lack a test for `UNKNOWN`.

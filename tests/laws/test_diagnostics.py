@@ -194,12 +194,12 @@ class B(Node): invariants = [second]
 
 
 @pytest.mark.parametrize("tool", TOOLS)
-def test_an_invariant_that_another_base_class_hides_is_an_unused_member(tool):
+def test_an_invariant_that_another_base_class_hides_is_refused(tool):
     keys = Mistake(top=TWO_BASES).write() | {"strict": True, "protocol": "member.py:Member"}
     write(
         "member.py", Path("member.py").read_text().replace("(Sequencer, Node", "(Sequencer, A, B")
     )
-    with pytest.raises(UntestedWarning, match=r"'second' is not checked.*\[unused-member\]"):
+    with pytest.raises(InputError, match="invariants: set invariants in Member"):
         TOOLS[tool](keys)
 
 

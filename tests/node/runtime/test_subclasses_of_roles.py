@@ -105,21 +105,18 @@ def test_mistakes_of_a_role_are_refused_in_every_kind_of_run(kind, text):
 
 
 class Helpers(Leader):
-    """Its `run` and `on_request` are no handlers, and `nodes` is its own."""
+    """It starts `run` itself, and `nodes` is its own."""
 
     nodes = 7
 
     def on_start(self):
         super().on_start()
         self.start_process(self.run())
-        self.on_request(self.nodes)
+        assert self.nodes == 7
 
     def run(self):
         yield self.sleep(0.001)
         self.emit("ran")
-
-    def on_request(self, number):
-        assert number == 7
 
 
 class HelperWithArgument(Acceptor):

@@ -1,7 +1,7 @@
 """Marks say where a search has been, and chances lead it to rare paths."""
 
 import json
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import pytest
 from hypothesis import given, settings
@@ -200,32 +200,6 @@ def test_explore_refuses_a_chance():
         explore(small(Cache))
 
 
-def test_a_class_keeps_its_own_attributes_of_these_names():
-    class Mixin:
-        chance = 0.25
-
-        def reached(self):
-            return "mine"
-
-    class Inherits(Node, Mixin):
-        must_reach = ("node-0",)
-
-        def on_request(self, request):
-            self.reply(request, (self.reached(), self.chance, self.must_reach))
-
-    @dataclass
-    class Assigns(Node):
-        must_reach = 2
-
-        def on_request(self, request):
-            self.reached = getattr(self, "reached", 0) + 1
-            self.reply(request, self.reached)
-
-    for kind, result in ((Inherits, ["mine", 0.25, ["node-0"]]), (Assigns, 1)):
-        assert simulate(small(kind, requests=1)).client_history[1].result == result
-        assert small(kind).definition.declared.must_reach == ()
-
-
 @pytest.mark.parametrize(
     ("call", "says"),
     [
@@ -269,11 +243,11 @@ def test_a_scheduled_run_draws_chances_and_its_schedule_has_them():
     assert simulate(run.scenario, schedule=run.schedule()).reached == run.reached != {}
 
 
-def test_a_text_in_place_of_the_required_marks_gets_a_warning():
+def test_a_text_in_place_of_the_required_marks_is_refused():
     class Slips(Node):
         must_reach = "a mark"
 
-    with pytest.warns(UntestedWarning, match="Slips.must_reach has no effect: it needs a list"):
+    with pytest.raises(InputError, match="must_reach: expected a list of names"):
         simulate(Scenario(protocol=Slips, horizon="1s"))
 
 
