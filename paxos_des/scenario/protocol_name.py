@@ -94,7 +94,7 @@ def whole_protocol(name: str) -> str:
         return _name_of_groups(groups, {kind: name})
     origin = NameOrigin.of(name)
     is_object = bool(origin and origin.given)
-    if groups := _with_other_roles([kind]) or _possible_roles(kind, is_object=is_object):
+    if groups := _roles_beside(kind) or _possible_roles(kind, is_object=is_object):
         option = f"--protocol {quote_word(_name_of_groups(groups, {kind: name}))}"
         message = (
             f"protocol: cannot tell which classes run beside {kind.__name__}; "
@@ -126,6 +126,14 @@ def _is_protocol(groups: object) -> bool:
         return False
     has_names = all(isinstance(name, str) and _GROUP.fullmatch(name) for name in groups)
     return has_names and not all(map(_has_outcome, groups.values()))
+
+
+def _roles_beside(kind: type[Node]) -> Kinds:
+    """Return the protocol that a class and its neighbours may form. In a test module, those of a
+    whole protocol belong to other tests.
+    """
+    is_in_test = kind.__module__.rpartition(".")[2].startswith("test_")
+    return {} if is_in_test and _has_outcome(kind) else _with_other_roles([kind])
 
 
 def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:

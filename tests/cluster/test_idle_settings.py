@@ -60,6 +60,8 @@ class ReadsNow(Talks):
 
 
 def own(protocol=Talks, **keys):
+    if issubclass(protocol, Program):
+        protocol = {"node": protocol}  # it is no role beside Talks
     return Scenario(**{"protocol": protocol, "horizon": "100ms", **keys})
 
 

@@ -7,9 +7,9 @@ from itertools import count
 
 WORDS = (
     "eventually", "must_reach", "nodes_needed", "reached", "chance", "wall_clock", "now", "run",
-    "on_request", "receive", "sleep", "start_process", "Request", "reply", "wake_loop", "UNKNOWN",
-    "begins_recovery", "believes",
+    "on_request", "receive", "sleep", "wake_loop", "UNKNOWN",
 )  # fmt: skip
+"""Names that unrelated code may use. Those that make a process serve clients are reserved."""
 IMPORTS = (
     "import paxos_des",
     "from paxos_des import UNKNOWN as NOT_USED",
