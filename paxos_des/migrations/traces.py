@@ -91,13 +91,13 @@ def _entry(old: dict[str, Any], sends: dict[int, int]) -> dict[str, Any]:
     return entry
 
 
-class Summary(NamedTuple):
+class TraceFingerprint(NamedTuple):
     """What tells the traces of different runs apart, whichever release has written them."""
 
     digest: bytes  # it covers neither the order of keys nor where exceptions were raised
     calls: list[str]  # of all tracebacks
 
-    def matches(self, saved: "Summary", unchanged: Container[str]) -> bool:
+    def matches(self, saved: "TraceFingerprint", unchanged: Container[str]) -> bool:
         """Besides the user's calls, earlier releases saved those in this package and in Python.
         Line numbers count only in the files that are `unchanged`.
         """
@@ -110,7 +110,7 @@ class Summary(NamedTuple):
         return self.digest == saved.digest and all(place(call) in remaining for call in self.calls)
 
 
-def summarize(lines: Iterable[bytes]) -> Summary:
+def fingerprint_trace(lines: Iterable[bytes]) -> TraceFingerprint:
     digest, calls = sha256(), []
     for line in lines:
         entry = json.loads(line.decode(errors="replace"))
@@ -118,4 +118,4 @@ def summarize(lines: Iterable[bytes]) -> Summary:
             calls += entry.pop("traceback", ())
             del entry["handler"]
         digest.update(json.dumps(entry, sort_keys=True).encode())
-    return Summary(digest.digest(), calls)
+    return TraceFingerprint(digest.digest(), calls)

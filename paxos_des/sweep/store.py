@@ -15,7 +15,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from paxos_des.errors import InputError, raise_if_from_outside
-from paxos_des.migrations.tables import warn_of_wrong_numbers
+from paxos_des.migrations.sweep_tables import warn_of_wrong_numbers
 from paxos_des.search.failures.free_files import write_in_free_file
 from paxos_des.support.diagnostics import reporting
 from paxos_des.support.file_formats import FIGURE_FORMATS, is_own_file

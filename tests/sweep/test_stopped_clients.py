@@ -3,7 +3,7 @@
 from typing import get_args
 
 from paxos_des import Scenario
-from paxos_des.migrations.tables import may_stop_clients
+from paxos_des.migrations.sweep_tables import may_stop_clients
 from paxos_des.scenario.nemesis_config import ListedKind
 
 

@@ -136,7 +136,7 @@ def is_time(cell: str) -> bool:
     return _TIME.fullmatch(fold_name(cell)) is not None
 
 
-def unit_of(cell: str) -> str:
+def time_unit_of(cell: str) -> str:
     """Return the unit that follows the number in a cell, or an empty string."""
     time = _TIME.fullmatch(fold_name(cell))
     return (time and time["unit"]) or ""

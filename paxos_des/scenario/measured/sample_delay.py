@@ -141,7 +141,7 @@ class _Times:
             if not is_time(cell):
                 in_column = f"a time in column {self.column.name}, such as 12.3"
                 table.reject(row, cell, in_column if self.column.heading else SAMPLES_ALLOWED)
-            own_unit = cells.unit_of(cell)
+            own_unit = cells.time_unit_of(cell)
             if given and own_unit and UNITS_US[own_unit] != UNITS_US[given]:
                 table.reject(row, cell, f"a time in {given}: omit `unit`")
             lacks_unit |= len(units) != 1 and not own_unit and cell != "0"

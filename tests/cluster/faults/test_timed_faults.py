@@ -3,7 +3,7 @@
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.idle_settings.late_faults import refuse_late_faults
+from paxos_des.cluster.idle_settings.impossible_faults import refuse_late_faults
 from paxos_des.errors import ScenarioError
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning")

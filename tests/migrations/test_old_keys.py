@@ -4,6 +4,8 @@ import pytest
 
 from paxos_des import Scenario
 
+pytestmark = pytest.mark.smoke
+
 
 def test_live_within_is_not_checked_if_a_preset_has_the_adversarial_pump():
     with pytest.warns(UserWarning, match="live_within") as caught:
