@@ -43,7 +43,7 @@ from paxos_des.scenario.project_layout import (
 from paxos_des.support.extras import MissingLibraryError
 from paxos_des.support.installed import is_installed
 from paxos_des.support.lazy_imports import without_bytecode
-from paxos_des.support.process_start import process_start_s
+from paxos_des.support.process_start import STARTED_S
 
 NAMED_FILES: dict[Path, ModuleType] = {}
 """The current module of each file that the user has named."""
@@ -58,7 +58,6 @@ _BY_PATH: set[Path] = set()
 """The top-level modules and packages that were named by a path."""
 _ADDED: dict[str, str] = {}
 """Our entries on `sys.path`. Their identity tells them from equal entries of the user."""
-_STARTED_S = process_start_s()
 _TICK_S = 2
 """The coarsest resolution of file times."""
 _LOCK = threading.RLock()
@@ -279,7 +278,7 @@ def _written_s(file: Path) -> float:
 
 
 def _was_written(file: Path) -> bool:
-    return _written_s(file) >= _STARTED_S - _TICK_S * (file in SOURCES)
+    return _written_s(file) >= STARTED_S - _TICK_S * (file in SOURCES)
 
 
 def _retire(outdated: set[Path], among: Collection[Path]) -> None:

@@ -19,3 +19,6 @@ def process_start_s() -> float:
     if psutil := sys.modules.get("psutil"):  # a Jupyter kernel has imported it
         return float(psutil.Process().create_time())
     return time.time()
+
+
+STARTED_S = process_start_s()

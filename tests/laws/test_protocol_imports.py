@@ -167,7 +167,7 @@ def test_only_an_edit_replaces_a_module_that_the_user_imported(name, modified_s,
     module = importlib.import_module(name)
     module.value = lambda node: node.name
     os.utime(file, (modified_s, modified_s))
-    monkeypatch.setattr(loader, "_STARTED_S", time.time() + 0.01)  # the files are older
+    monkeypatch.setattr(loader, "STARTED_S", time.time() + 0.01)  # the files are older
 
     assert Scenario(protocol=file).definition.classes == (module.Member,)
     assert verdict(file) == "violated"

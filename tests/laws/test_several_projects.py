@@ -370,3 +370,10 @@ def test_one_project_is_not_taken_for_two(way, expected):
 def test_a_relative_import_does_not_take_the_plain_name():
     assert outcome(write_project("first", "ok", "relative")) == "ok"
     assert outcome(write_project("second", "violated")) == "violated"
+
+
+def test_an_unused_file_of_an_earlier_project_is_not_taken_for_a_library():
+    write("first/queue.py", "raise AssertionError")
+    write("second/other.py", f"import queue{CODES['ok']}")
+
+    assert [outcome(write_project("first", "ok")), outcome("second/other.py")] == ["ok", "ok"]
