@@ -4,7 +4,6 @@ import dataclasses
 import pickle
 from dataclasses import dataclass
 from itertools import combinations
-from types import FunctionType
 
 import pytest
 from shell import in_process
@@ -213,13 +212,7 @@ def test_the_settings_of_paxos_are_attributes_of_a_scenario():
     assert not hasattr(DUEL, "aceptors")
 
 
-def test_code_of_the_package_gets_no_setting_of_paxos_from_another_protocol():
-    def read(scenario):
-        return hasattr(scenario, "acceptors")
-
-    read_in_package = FunctionType(read.__code__, {"__name__": "paxos_des.cluster"})
-
-    assert (read(TELLERS), read_in_package(DUEL), read_in_package(TELLERS)) == (True, True, False)
+def test_another_protocol_has_no_key_of_paxos():
     assert "check_quorum" in DUEL.to_full_dict().keys() - TELLERS.to_full_dict().keys()
 
 

@@ -125,7 +125,7 @@ def _writes_still_missing(
     """Repeat a run for longer, because a write that seems lost may only be waiting in a queue.
     Return None if an exception ends that run.
     """
-    longer = scenario.replace(
+    longer = scenario.derive(
         grace_period_us=scenario.grace_period_us + CONFIRMATION_US,
         horizon_us=scenario.horizon_us + CONFIRMATION_US,
     )

@@ -94,7 +94,7 @@ def without_timed_faults(scenario: Scenario) -> Scenario:
         "liveness_deadline": "none", "receive_cost": "0us", "send_cost": "0us",
     }  # fmt: skip
     scenario = scenario.without_bandwidth()
-    return scenario.without_late_failures().replace(**left_out, pump="plain", disks=disks)
+    return scenario.without_late_failures().derive(**left_out, pump="plain", disks=disks)
 
 
 def limit_requests(scenario: Scenario) -> Scenario:
@@ -103,7 +103,7 @@ def limit_requests(scenario: Scenario) -> Scenario:
     one affects the next.
     """
     scenario = schedulable(scenario)
-    return scenario.replace(requests=min(scenario.requests, REQUESTS_PER_CLIENT * scenario.clients))
+    return scenario.derive(requests=min(scenario.requests, REQUESTS_PER_CLIENT * scenario.clients))
 
 
 @once_per_scenario

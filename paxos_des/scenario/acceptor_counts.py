@@ -1,18 +1,15 @@
 """Translates the Paxos keys that count acceptors and leaders into the keys of a custom protocol.
 
 `acceptors=5` is short for `nodes.acceptor=5`, so the other groups keep their sizes. Only the
-translation is stored and saved.
+translation is saved.
 """
 
 from collections.abc import Collection, Mapping
 from itertools import permutations
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from paxos_des.errors import ScenarioError, mismatch
-from paxos_des.scenario.groups import usual_counts
-from paxos_des.scenario.keys import parse_keys
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.own_protocol import ONLY_GROUP
-from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.link_words import join_names
 
 if TYPE_CHECKING:
@@ -80,14 +77,6 @@ def size_key(groups: Collection[str], group: str) -> str:
     return "nodes" if list(groups) == [ONLY_GROUP] else f"nodes.{group}"
 
 
-def size_keys_in(keys: Mapping[str, object], groups: Collection[str]) -> set[str]:
-    """Return the `size_key` of each group that some keys count, in whichever syntax."""
-    table = keys.get("nodes", {})
-    counted = {counted_group(groups, key) for key in ("acceptors", "leaders") if key in keys}
-    counted |= set(table if isinstance(table, Mapping) else groups)
-    return {size_key(groups, one) for one in groups if one in counted or f"nodes.{one}" in keys}
-
-
 def unsized_groups(scenario: "Scenario") -> list[str]:
     """Return the groups of a custom protocol whose size the user has not set."""
     groups, given = scenario.definition.kinds, scenario.given_keys
@@ -152,40 +141,3 @@ def replacements(groups: Collection[str], counts: Counts, spelled_out: Collectio
     if len(alternatives) > _ALTERNATIVES_MAX:
         alternatives[_ALTERNATIVES_MAX:] = ["the same keys for other groups"]
     return ", or with ".join(alternatives)
-
-
-def with_own_counts(
-    keys: Mapping[str, Any],
-    groups: Mapping[str, type],
-    sizes: Mapping[str, int],
-    failed: Mapping[str, int],
-    where: str = "",
-) -> dict[str, Any]:
-    """Return keys with whole `nodes` and `failed_nodes` tables instead of the `ROLE_KEYS`.
-
-    `sizes` and `failed` hold the counts that the protocol's `groups` have without these keys.
-    """
-    others = {key: keys[key] for key in keys if key not in ROLE_KEYS}
-    inherited = {
-        "nodes": {group: sizes.get(group, usual) for group, usual in usual_counts(groups).items()},
-        "failed_nodes": {group: failed[group] for group in groups if group in failed},
-    }
-    counts = {key: keys[key] for key in ROLE_KEYS if key in keys}
-    if counts:
-        counts = parse_keys(counts, where, protocol_named(DEFAULT_PROTOCOL).settings_type)
-        syntax = AS_SETTING if where == "--set " else AS_KEYWORD
-        require_roles(groups, written_counts(counts, syntax))
-    stated: dict[str, dict[Any, Any]] = {}
-    if any(key.startswith("nodes.") for key in map(str, keys)):
-        stated["nodes"] = {}  # a protocol among the same keys has no table yet
-    for key, count in counts.items():
-        own, group = ROLE_KEYS[key], counted_group(groups, key)
-        table = others.pop(own, stated.get(own, {}))
-        stated[own] = dict(table) if isinstance(table, Mapping) else {ONLY_GROUP: table}
-        if stated[own].setdefault(group, count) != count or (
-            keys.get(f"{own}.{group}", count) != count
-        ):
-            found = "both with different counts"
-            raise ScenarioError(mismatch(where + key, f"{key} or {own}", found))
-    tables = {own: inherited[own] | table for own, table in stated.items()}
-    return tables | others  # a key with a dot must come after its table

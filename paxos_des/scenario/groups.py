@@ -3,16 +3,12 @@
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
 from itertools import product
-from typing import Any
 
 from paxos_des.names import did_you_mean, group_of
 from paxos_des.node import Node
-from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import reject
-from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.rules import NodeCounts
-from paxos_des.scenario.unserved_clients import fit_workload
 
 DEFAULT_NODES = 3
 DEFAULT_SIZES = (DEFAULT_NODES, 4, 5)
@@ -55,43 +51,6 @@ def searched_counts(kinds: Mapping[str, type[Node]]) -> list[dict[str, int]]:
     growing.sort(key=lambda group: kinds[group].nodes_needed is not None)
     others += [usual | {group: size} for group in growing for size in DEFAULT_SIZES]
     return [usual, *(counts for counts in others if counts != usual)]
-
-
-def fit_groups(
-    values: dict[str, Any],
-    given: Mapping[str, object],
-    protocol: ProtocolDefinition,
-    where: str,
-    before: Mapping[str, Any] | None = None,
-) -> None:
-    """Adapt inherited values to the groups that `nodes` counts. A `given` one has to fit.
-
-    `before` holds the values from before the `given` ones were applied.
-    """
-    fit_workload(values, given, protocol, where, before or {})
-    groups, counts = tuple(protocol.kinds), dict(values["nodes"].groups)
-    if not groups:
-        return
-    if "protocol" in given and "nodes" not in values["given_keys"] and _has_sizes(protocol):
-        counts = {}  # they were the usual ones of the previous protocol
-    if counts.keys() != set(groups):
-        if "nodes" not in given:
-            counts = {}
-        elif not counts.keys() <= set(groups):
-            allowed = f"a number for each of {', '.join(groups)}"
-            if counts.keys() == {ONLY_GROUP}:
-                allowed += " (to run one class alone, set nodes together with protocol)"
-            reject(f"{where}nodes", values["nodes"].to_dict(), allowed)
-        inherited = dict(before["nodes"].groups) if before and counts else {}
-        counts = usual_counts(protocol.kinds) | inherited | counts
-    values["nodes"] = NodeCounts(tuple((group, counts[group]) for group in groups))
-    names = (f"{group}-{index}" for group in groups for index in range(counts[group]))
-    if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):
-        values["first_contact"] = "highest"
-
-
-def _has_sizes(protocol: ProtocolDefinition) -> bool:
-    return any(map(declared_sizes, protocol.kinds.values()))
 
 
 def failed_in(groups: Mapping[str, Names], voters: Names, failed: int | NodeCounts) -> Names:

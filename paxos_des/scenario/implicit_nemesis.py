@@ -18,12 +18,10 @@ def keeping_nodes_down(scenario: Scenario) -> Scenario:
     if healed_us is None or "nemesis" in scenario.given_keys or not scenario.has_outages:
         return scenario
     try:
-        sparing = scenario.replace(**{"nemesis.ends": "own"})
+        sparing = scenario.derive(**{"nemesis.ends": "own"})
     except ScenarioError:  # a liveness deadline needs those nodes; the run warns that they return
         return scenario
-    if not _may_have_stopped_nodes(sparing, healed_us):
-        return scenario
-    return sparing.with_given_keys(scenario.given_keys)
+    return sparing if _may_have_stopped_nodes(sparing, healed_us) else scenario
 
 
 def _may_have_stopped_nodes(scenario: Scenario, at_us: int) -> bool:

@@ -325,7 +325,7 @@ def _refuse_without_quorum(it: "Scenario", lasting: _Lasting) -> NoReturn:
         _reject_for_quorum("faults", str(last), f"a fault that ends: {why}")
     leaders_up = {(name,) for name in it.leader_names} - {place for _, place in lasting}
     group = group_of(it.roles.voters[0] if leaders_up else it.leader_names[0])
-    key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
+    key = f"failed_{group}s" if getattr(it.settings, f"failed_{group}s", 0) else "failed_nodes"
     _reject_for_quorum(
         key, unparse(key, getattr(it, key)), f"fewer, or a time in failed_for: {why}"
     )

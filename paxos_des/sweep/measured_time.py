@@ -55,7 +55,7 @@ def window_of(scenario: Scenario, settings: Settings) -> Window:
 def _with_horizon_jitter(scenario: Scenario) -> Scenario:
     is_shifted = scenario.fault_jitter_us and (scenario.failed_at_us or scenario.has_mid_run_faults)
     if is_shifted and scenario.given_keys.isdisjoint(("horizon", "horizon_jitter")):
-        return scenario.replace(horizon_jitter="on").with_given_keys(scenario.given_keys)
+        return scenario.derive(horizon_jitter="on")
     return scenario
 
 
@@ -64,8 +64,7 @@ def _with_horizon(scenario: Scenario, settings: Settings) -> Scenario:
     if settings.warm_up_us is not None and warm_up_us + deadline_us < scenario.horizon_us:
         return scenario  # the user has chosen this time
     if "horizon" not in scenario.given_keys:
-        longer = scenario.replace(horizon_us=scenario.horizon_us + warm_up_us)
-        return longer.with_given_keys(scenario.given_keys)
+        return scenario.derive(horizon_us=scenario.horizon_us + warm_up_us)
     keys, least_us = "failed_at", warm_up_us
     if scenario.failed_at_us and scenario.fault_jitter_us and scenario.horizon_jitter == "off":
         warm_up_us += scenario.fault_jitter_us

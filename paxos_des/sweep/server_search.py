@@ -64,14 +64,14 @@ def with_connections(
         return scenario
     search = _simulated(_ProbeSearch, scenario, seed, extend)
     if search is not None and not search.connections() and search.has_quorum:
-        search = _simulated(_RetrySearch, _changed(scenario, early_retries="on"), seed, extend)
+        search = _simulated(_RetrySearch, scenario.derive(early_retries="on"), seed, extend)
     found = () if search is None else search.connections()
     if not found:
         return scenario
     known = _connected_scenarios(scenario)
     if found not in known and len(known) < SCENARIOS_KEPT:
-        known[found] = _changed(scenario, connections=found)
-    return known.get(found) or _changed(scenario, connections=found)
+        known[found] = scenario.derive(connections=found)
+    return known.get(found) or scenario.derive(connections=found)
 
 
 @once_per_scenario
@@ -104,7 +104,7 @@ def connections_cell(point: Scenario, measured: Scenario) -> str | None:
 def scenario_of_row(scenario: Scenario, row: Mapping[Any, Any]) -> Scenario:
     """Return the scenario that a row was measured with, given its point's scenario."""
     if isinstance(cell := row.get(FOUND_CONNECTIONS), str):
-        return _changed(scenario, connections=json.loads(cell))
+        return scenario.derive(connections=json.loads(cell))
     return scenario
 
 
@@ -112,11 +112,7 @@ def with_fixed_timeout(scenario: Scenario) -> Scenario:
     """Return a scenario whose clients wait for `request_timeout`, even if it is the default."""
     if not retries_early(scenario):
         return scenario
-    return _changed(scenario, request_timeout_max_us=scenario.request_timeout_us)
-
-
-def _changed(scenario: Scenario, **keys: object) -> Scenario:
-    return scenario.replace(**keys).with_given_keys(scenario.given_keys)
+    return scenario.derive(request_timeout_max_us=scenario.request_timeout_us)
 
 
 class _Probe(NamedTuple):

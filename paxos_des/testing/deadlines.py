@@ -49,7 +49,7 @@ def with_deadline(drawn: Scenario, scripts: Scripts | None, seed: int) -> Scenar
             timed = with_lasting_faults(Unnamed(None, keys).scenario().with_given_keys(given))
     if timed is None or timed.liveness_deadline_us is None:
         return drawn
-    return timed.replace(name=_NAME).with_given_keys(given)
+    return timed.derive(name=_NAME).with_given_keys(given)
 
 
 def liveness_runs(scenario: Scenario, checks: tuple[str, ...]) -> Callable[[int], Attempt]:

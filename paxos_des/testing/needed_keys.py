@@ -31,7 +31,7 @@ def with_needed_keys(failure: Failure, given_keys: AbstractSet[str]) -> Failure:
         if name.removesuffix("_us") in drawn:
             # Another key or an override may need the key, or the run gets too long without it.
             with suppress(ScenarioError, ScheduleError, FailureError):
-                simpler = scenario.replace(**{name: field.default})
+                simpler = scenario.derive(**{name: field.default})
                 if is_possible and why_impossible(simpler, failure.schedule):
                     continue
                 # As in a replay, this ignores an override that moves a timer out of its range.

@@ -36,7 +36,7 @@ def needed_overrides(
     if run.scenario.default_seed is not None:
         return _reduced(run, failing_run, budget)
     # The test may ask for progress, which ends if all timers fire together: see `fairness`.
-    seeded = simulate(run.scenario.replace(default_seed=run.seed or 0), schedule=run.decisions)
+    seeded = simulate(run.scenario.derive(default_seed=run.seed or 0), schedule=run.decisions)
     small = _reduced(seeded, failing_run, budget)
     if len(small[1]) <= FEW or not _is_unsafe(run):
         return small

@@ -6,10 +6,8 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, short_repr
-from paxos_des.scenario.acceptor_counts import ROLE_KEYS, with_own_counts
-from paxos_des.scenario.groups import usual_counts
-from paxos_des.scenario.keys import without_any_faults
-from paxos_des.scenario.protocols import definition_of
+from paxos_des.scenario.acceptor_counts import ROLE_KEYS
+from paxos_des.scenario.keys import format_keys, without_any_faults
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.drawing.scenario_space import Keys
@@ -105,8 +103,15 @@ def _translated(keys: Keys) -> Keys:
     """Translate a custom protocol's counts of roles, so that a fitter draws no others."""
     if "protocol" not in keys or ROLE_KEYS.keys().isdisjoint(keys):
         return keys
-    kinds = definition_of(Scenario().parse({"protocol": keys["protocol"]}, "")["protocol"]).kinds
-    return with_own_counts(keys, kinds, usual_counts(kinds), {}) if kinds else keys
+    tables = {ROLE_KEYS[key] for key in keys if key in ROLE_KEYS}
+    counts = {key: keys[key] for key in keys if key in ROLE_KEYS or key.split(".")[0] in tables}
+    sized = Scenario().with_keys(
+        ("", {"protocol": keys["protocol"], **counts}), may_be_invalid=True
+    )
+    if not sized.definition.kinds:
+        return keys
+    others = {key: keys[key] for key in keys if key not in counts}
+    return format_keys({table: getattr(sized, table) for table in sorted(tables)}) | others
 
 
 def _few_of(values: list[Any]) -> list[Any]:

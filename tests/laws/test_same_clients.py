@@ -18,7 +18,7 @@ from paxos_des.testing import UntestedWarning
 
 pytestmark = pytest.mark.interpreter
 OWN = Scenario.named("own")
-CALM = Scenario(clients=2, requests=6, horizon="1s")
+CALM = Scenario(clients=2, requests=6, horizon="1s").with_given_keys(())  # like a preset
 
 
 class Run(Node):

@@ -173,7 +173,7 @@ def test_the_counts_of_a_plan_apply_to_each_compared_protocol():
     assert [counts(one.scenario) for one in points] == [(7, 2), (7, 2)]
 
 
-def test_a_file_applies_its_counts_to_its_own_protocol_and_warns_of_another():
+def test_a_file_applies_its_counts_to_any_protocol():
     Path("own.toml").write_text('protocol = "mine.py"\nacceptors = 4')
     Path("paxos.toml").write_text("acceptors = 4")
 
@@ -182,8 +182,7 @@ def test_a_file_applies_its_counts_to_its_own_protocol_and_warns_of_another():
         assert (
             counts(Scenario.load("paxos.toml", protocol=GROUPS, settings=["acceptors=5"]))[0] == 5
         )
-    with pytest.warns(UserWarning, match="acceptors has no effect"):
-        assert counts(Scenario.load("paxos.toml", protocol=GROUPS)) == (3, 0)
+        assert counts(Scenario.load("paxos.toml", protocol=GROUPS)) == (4, 0)
 
 
 UNCLEAR = "voter=mine.py:Acceptor,captain=mine.py:Leader"
@@ -283,7 +282,6 @@ def test_one_group_has_no_separate_count_of_leaders():
         Scenario(protocol=Server, acceptors=5, leaders=2, failed_leaders=1)
 
 
-@pytest.mark.parametrize("protocol", ["mine.py", UNCLEAR])
 @pytest.mark.parametrize(
     ("command", "text"),
     [
@@ -291,9 +289,9 @@ def test_one_group_has_no_separate_count_of_leaders():
         ("sweep --jobs 1", "replications = 1\n[scenario]\nacceptors=4\nleaders=2\nrequests=2"),
     ],
 )
-def test_the_warning_about_a_file_gives_the_options_that_end_it(protocol, command, text):
+def test_the_warning_about_a_file_gives_the_options_that_end_it(command, text):
     Path("paxos.toml").write_text(text)
-    words = *command.split(), "paxos.toml", "--protocol", protocol
+    words = *command.split(), "paxos.toml", "--protocol", UNCLEAR
     warning = in_process(*words)[2]
     code, _, complaint = in_process(*words, *first_advice(warning)[0].split())
 

@@ -1,4 +1,4 @@
-"""When a scenario gets another protocol, each of its keys applies or is named in one warning."""
+"""When a scenario gets another protocol, each of its keys applies, is named or is refused."""
 
 import re
 import tomllib
@@ -85,18 +85,25 @@ def test_the_users_counts_win_over_those_that_a_preset_needs():
         assert sizes(as_scenario("wan", protocol=GROUPS, settings=["acceptors=4"])) == (4, 0, 2)
 
 
-def test_the_users_keys_of_paxos_are_named(tmp_path):
+def test_keys_of_paxos_are_named_in_a_file_and_refused_elsewhere(tmp_path):
     keys = {"heartbeat_interval": "50ms", "quorums": "flexible 4 2"}
     file = tmp_path / "mine.toml"
     file.write_text("".join(f'{key} = "{value}"\n' for key, value in keys.items()))
 
-    for given in (file, Scenario(**keys)):
-        warning = warned(as_scenario, given, protocol=Tally)[1]
-        assert all(key in warning for key in keys)
+    warning = warned(as_scenario, file, protocol=Tally)[1]
+
+    assert all(key in warning for key in keys)
+    with pytest.raises(InputError, match="only the built-in Paxos has this key"):
+        as_scenario(Scenario(**keys), protocol=Tally)
 
 
-def test_sizes_of_other_groups_are_named():
-    assert "nodes" in warned(Scenario(protocol=Tally, nodes=5).replace, protocol=GROUPS)[1]
+def test_sizes_of_other_groups_are_named_in_a_file_and_refused_elsewhere(tmp_path):
+    file = tmp_path / "mine.toml"
+    file.write_text("nodes = 5")
+
+    assert "nodes has no effect" in warned(Scenario.load(file).replace, protocol=GROUPS)[1]
+    with pytest.raises(InputError, match="a number for each of acceptor, leader"):
+        Scenario(protocol=Tally, nodes=5).replace(protocol=GROUPS)
 
 
 def test_a_sweep_gives_no_advice_about_counts_that_it_varies(tmp_path):

@@ -10,7 +10,6 @@ import pytest
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario
-from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import as_scenario
 
 BODIES = {
@@ -128,8 +127,6 @@ def test_the_group_node_runs_the_class_alone():
 
     for protocol in (f"node={file}:Mine", {"node": import_module(Path(file).stem).Mine}):
         assert classes_of(Scenario(protocol=protocol)) == "node=Mine"
-    with pytest.raises(ScenarioError, match="set nodes together with protocol"):
-        Scenario(protocol=file).replace(nodes=5)
 
 
 def test_a_number_of_nodes_runs_the_class_alone():
@@ -139,6 +136,8 @@ def test_a_number_of_nodes_runs_the_class_alone():
         as_scenario("own", protocol=file, settings=["nodes=2"]),
         Scenario.from_dict(alone.to_dict(), where="saved"),
         alone.replace(protocol=alone.protocol),
+        Scenario(protocol=file).replace(nodes=2),
+        Scenario(nodes=2).replace(protocol=file),
     )
 
     assert {classes_of(one) for one in (alone, *same)} == {"node=Mine"}

@@ -5,7 +5,7 @@ from typing import NamedTuple
 import pytest
 from hypothesis import Phase, given, settings
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.testing import scenarios
 from paxos_des.testing.examples import example_of
 
@@ -44,11 +44,20 @@ def test_replacing_a_key_changes_no_other(keys):
     assert scenario.replace(protocol=Edited) == Scenario(protocol=Edited, **keys)
 
 
-@pytest.mark.parametrize("requests", [0, 5])
-def test_the_workload_of_a_protocol_with_clients_is_not_inherited(requests):
-    scenario = Scenario(clients=3, requests=requests).replace(protocol=Member)
+def test_the_workload_of_a_preset_is_not_inherited():
+    scenario = Scenario.named("own").replace(protocol=Member)
 
     assert (scenario.clients, scenario.requests, scenario.stop_when) == (0, 0, "horizon")
+
+
+def test_the_users_requests_are_refused_unless_a_file_sets_them_for_another_protocol(tmp_path):
+    file = tmp_path / "mine.toml"
+    file.write_text("requests = 5\nclients = 2")
+
+    with pytest.raises(InputError, match="requests: expected 0"):
+        Scenario(requests=5).replace(protocol=Member)
+    with pytest.warns(UserWarning, match="requests and clients have no effect"):
+        assert Scenario.load(file, protocol=Member) == Scenario(name="mine", protocol=Member)
 
 
 def test_an_example_keeps_the_clients_that_its_schedule_may_name():

@@ -128,7 +128,7 @@ class Mutant:
     def scenario_with(self, protocol: str) -> Scenario:
         """Return the same scenario with another protocol: the correct one passes it."""
         keys = {**self.scenario_changes, "protocol": protocol}
-        scenario = Scenario.named(self.preset).replace(**keys)
+        scenario = Scenario.named(self.preset).with_keys(("", keys))
         # Keys that only the correct protocol needs are no reason for a warning.
         return scenario.with_given_keys(scenario.given_keys - set(self.protocol.ignored_keys))
 

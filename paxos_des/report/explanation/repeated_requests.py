@@ -296,7 +296,7 @@ def _acts(call: HandlerCall) -> bool:
 
 def _passes_without_retries(run: Run) -> bool:
     with suppress(ScenarioError), quiet_nodes():  # the setting may not fit the scenario
-        scenario = run.scenario.replace(client_retries="off")
+        scenario = run.scenario.derive(client_retries="off")
         again = simulate(
             scenario, seed=run.seed, schedule=run.overrides, checks=("linearizability",)
         )

@@ -33,7 +33,7 @@ def watch_of_params(scenario: Scenario) -> SettingsWatch:
 def of_ordinary_run(wanted: Scenario, scope: Scope, watch: SettingsWatch) -> list[Diagnostic]:
     """Simulate the scope once. Do so after its search, which this run could otherwise affect."""
     try:
-        scenario = scope.scenario.replace(stop_when=wanted.stop_when)
+        scenario = scope.scenario.derive(stop_when=wanted.stop_when)
         with watch.watching(), watching_calls("all"), quiet_nodes():
             simulation = Simulation(
                 scenario, ChoiceSource(0, ()), Trace("nothing"), ["no-exceptions"]

@@ -38,7 +38,7 @@ def failure_of_steps(
         if max(times_us) > WAIT_MAX_US:
             continue
         if timed and (end_us := max(times_us) + steps_max) > scenario.horizon_us:
-            scenario = scenario.replace(horizon=f"{end_us}us")
+            scenario = scenario.derive(horizon=f"{end_us}us")
         in_order = sorted(zip(times_us[1:], steps, strict=True), key=lambda pair: pair[0])
         script = _Playback(in_order, local.inputs)
         run = run_scheduled(

@@ -146,7 +146,7 @@ class Scope:
             scenario.failed_names and scenario.failed_order == "random"
         ):
             unseen.append("other failed nodes")
-        scenario = without_timed_faults(scenario).replace(
+        scenario = without_timed_faults(scenario).derive(
             requests=requests, stop_when="horizon", **keys
         )
         running = [one for one in scenario.roles.servers if one not in scenario.failed_names]

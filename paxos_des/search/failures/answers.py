@@ -64,9 +64,9 @@ def _calm_scenario_of(failure: Failure) -> Scenario:
     found = scenario_as_found(failure)
     is_known = failure.original is not None or BEFORE_SHRINKING in failure.found
     if not is_known and found.to_dict().get("max_slots") == 1:  # shrinking may have set this limit
-        found = found.replace(max_slots="unbounded")
+        found = found.derive(max_slots="unbounded")
     # Only from before shrinking is it known that the check could judge beside the failed nodes.
-    return calm_scenario(found, heals=is_known).replace(
+    return calm_scenario(found, heals=is_known).derive(
         requests=min(found.requests, REQUESTS_PER_CLIENT * found.clients),
         drop=0,
         liveness_deadline=None,
@@ -130,7 +130,7 @@ def _answers_after_restart(failure: Failure, others: OtherBugs | None) -> bool:
     patience_us = min(scenario.horizon_us, PATIENCE_MAX_US)
     for seed, asked_us in enumerate((*[REQUEST_US] * (SEEDS - 1), patience_us)):
         requests = (Fault(asked_us, "request", (name,)) for name in scenario.client_names)
-        variant = scenario.replace(
+        variant = scenario.derive(
             requests=min(scenario.requests, scenario.clients),
             faults=(*faults, *requests),
             stop_when="answered",

@@ -164,7 +164,7 @@ class Fairness:
         may_be_condition = scenario.has_user_code and failure.check in deadline_checks(scenario)
         if may_be_condition and not self._needs_faults:
             # What does not hold in an idle cluster may count requests, or expect a fault.
-            is_specific = self._fails_without_faults(scenario.replace(requests=0))
+            is_specific = self._fails_without_faults(scenario.derive(requests=0))
             self._kept += ("clients", "requests", "faults", "failed_nodes") if is_specific else ()
         self._control = scenario.definition.control
         if self._fails_with_control(scenario, failure.schedule):
@@ -219,7 +219,7 @@ class Fairness:
 
     def _fails_with_control(self, scenario: Scenario, schedule: Schedule) -> bool:
         with suppress(ScenarioError):
-            control = self._control and scenario.replace(protocol=self._control)
+            control = self._control and scenario.derive(protocol=self._control)
             return isinstance(control, Scenario) and self._fails(control, schedule, None)
         return False
 
@@ -231,7 +231,7 @@ def calm_scenario(scenario: Scenario, *, heals: bool = True) -> Scenario:
     if heals and scenario.may_fail_nodes:
         faults.insert(0, Fault(0, "heal-all"))
     disks = "on" if scenario.has_disks else scenario.disks
-    return scenario.replace(faults=tuple(faults), nemesis=None, random_failures=(), disks=disks)
+    return scenario.derive(faults=tuple(faults), nemesis=None, random_failures=(), disks=disks)
 
 
 def _faults_of(schedule: Iterable[Choice]) -> list[Fault]:

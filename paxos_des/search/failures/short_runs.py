@@ -83,7 +83,7 @@ def noted_sample(failure: Failure) -> Sample | None:
 def sampled_scenario(scenario: Scenario, *, is_short: bool) -> Scenario:
     """Return the scenario of a sample. Its runs end when all requests are answered."""
     stop_when = "answered" if scenario.stop_when == "horizon" else scenario.stop_when
-    scenario = scenario.replace(default_seed=None, stop_when=stop_when)
+    scenario = scenario.derive(default_seed=None, stop_when=stop_when)
     if not is_short:
         return scenario
     requests = max(REQUESTS, scenario.clients)
@@ -96,7 +96,7 @@ def sampled_scenario(scenario: Scenario, *, is_short: bool) -> Scenario:
         until_us = min(nemesis.until_us, nemesis.from_us + FAULTS * nemesis.every_us)
         keys["nemesis"] = msgspec.structs.replace(nemesis, until_us=until_us)
     with suppress(ScenarioError):  # other keys may need the values as they are
-        return scenario.replace(**keys)
+        return scenario.derive(**keys)
     return scenario
 
 

@@ -162,7 +162,7 @@ def failure_of_schedule(
     if similar is None or not is_possible(similar):
         return None
     if check in deadline_checks(scenario) and deadline_us is not None:
-        patient = similar.scenario.replace(
+        patient = similar.scenario.derive(
             liveness_deadline_us=2 * deadline_us, horizon_us=scenario.horizon_us + deadline_us
         )
         if similar.simulate(patient, similar.schedule, record="nothing").first_violation is None:

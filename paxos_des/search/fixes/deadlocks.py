@@ -267,7 +267,7 @@ class _Judge:
         if self._control is None:
             return None
         with suppress(ScenarioError):  # other keys may fit only the variant
-            return scenario.replace(protocol=self._control, params={})
+            return scenario.derive(protocol=self._control, params={})
         return None
 
     def _summary(self) -> ProgressReport:
@@ -351,7 +351,7 @@ def _extended(scenario: Scenario, from_us: int, further_faults: list[Fault]) -> 
         msgspec.structs.replace(one, until_us=scenario.horizon_us) if one.end_us is None else one
         for one in scenario.random_failures
     )
-    return scenario.replace(
+    return scenario.derive(
         horizon_us=GROWTH * from_us, liveness_deadline_us=from_us, faults=tuple(faults),
         random_failures=outages, stop_when=stop_when,
     )  # fmt: skip

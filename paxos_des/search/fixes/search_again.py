@@ -82,7 +82,7 @@ def searched_scenario(failure: Failure) -> Scenario:
     Only the default search notes which keys the user has set. Of a named scenario, a key is known
     to be free only if the search has varied it in the run that failed.
     """
-    scenario = as_searched(failure).scenario.replace(default_seed=None)
+    scenario = as_searched(failure).scenario.derive(default_seed=None)
     if isinstance(given := failure.found.get(DEFAULT_SEARCH), list):
         return scenario.with_given_keys(("protocol", "params", *map(str, given)))
     varied = failure.found.get(BEFORE_VARYING)

@@ -16,7 +16,7 @@ from paxos_des.search.failures.similar_runs import as_searched
 
 def search_command(failure: Failure, *options: str) -> str:
     """Return the `fuzz` command that repeats the search which found a failure."""
-    scenario = as_searched(failure).scenario.replace(default_seed=None)
+    scenario = as_searched(failure).scenario.derive(default_seed=None)
     doubts = watch_of_command(scenario).open
     certain = (one for one in doubts if one.is_wrong is False and not one.rest)
     words = scenario_words(without_subjects(scenario, certain))

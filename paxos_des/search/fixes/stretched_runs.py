@@ -61,11 +61,11 @@ def _stretched_runs(failure: Failure) -> Iterator[tuple[Scenario, Schedule]]:
     found_us = max(scenario.horizon_us, searched.horizon_us)
     if searched.drop and scenario.transport == "datagram":
         with suppress(ScenarioError):
-            lossy = scenario.replace(drop=searched.drop, horizon_us=found_us)
+            lossy = scenario.derive(drop=searched.drop, horizon_us=found_us)
             yield lossy, tuple(dict.fromkeys(map(_as_loss, failure.schedule)))
     longest_us = 0 if searched.nemesis is None else searched.nemesis.lasts_us[1]
     for factor in FACTORS:
-        longer = scenario.replace(horizon_us=min(factor * scenario.horizon_us, found_us))
+        longer = scenario.derive(horizon_us=min(factor * scenario.horizon_us, found_us))
         delayed = tuple(_with_longer_delay(one, factor, scenario) for one in failure.schedule)
         yield longer, delayed
         yield longer, tuple(_with_longer_fault(one, factor, longest_us) for one in delayed)

@@ -99,7 +99,7 @@ def _sparing_faults(scenario: Scenario) -> Scenario:
         return scenario
     if not (scenario.has_outages or scenario.clocks):
         return scenario
-    return scenario.replace(**{"nemesis.ends": "own"}).with_given_keys(given)
+    return scenario.derive(**{"nemesis.ends": "own"})
 
 
 def is_searched_as_run(scenario: Scenario) -> bool:
@@ -124,7 +124,7 @@ def with_other_sizes(scenario: Scenario) -> list[Scenario]:
     for counts in searched_counts(free):
         if (nodes := usual | counts) != usual:
             with suppress(ScenarioError):  # a fault may name a node that is missing then
-                found.append(scenario.replace(nodes=nodes).with_given_keys(scenario.given_keys))
+                found.append(scenario.derive(nodes=nodes))
     return found
 
 

@@ -66,11 +66,11 @@ def _ends_with_faults(failure: Failure) -> bool:
     """Return whether a stall ends if all faults are healed during it, and not by itself."""
     deadline_us = failure.scenario.liveness_deadline_us
     assert deadline_us is not None, failure.check
-    patient = failure.scenario.replace(
+    patient = failure.scenario.derive(
         liveness_deadline_us=2 * deadline_us,
         horizon_us=failure.scenario.horizon_us + 2 * deadline_us,
     )
-    healed = patient.replace(faults=(*patient.faults, Fault(failure.time_us, "heal-all")))
+    healed = patient.derive(faults=(*patient.faults, Fault(failure.time_us, "heal-all")))
     left, after = (
         failure.simulate(one, failure.schedule, record="nothing") for one in (patient, healed)
     )

@@ -40,7 +40,7 @@ def scenario_to_save(attempt: Attempt, schedule: tuple[Choice, ...]) -> Scenario
     if violation is None or violation.time_us or violation.runaway:
         return scenario
     with suppress(ScenarioError):  # other keys may need a later horizon
-        short = scenario.replace(horizon_us=1, nemesis=None, liveness_deadline_us=None)
+        short = scenario.derive(horizon_us=1, nemesis=None, liveness_deadline_us=None)
         again = replay(short, schedule, violation.check, "nothing").first_violation
         if again is not None and (again.check, again.cause) == (violation.check, violation.cause):
             return short

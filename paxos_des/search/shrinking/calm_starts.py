@@ -257,4 +257,4 @@ def _for(part: _Part, scenario: Scenario) -> Scenario:
     """By default, clients ask again as soon as they may. Slow ones are about as fast as before."""
     low_us, high_us = scenario.think_min_us, scenario.think_max_us
     think_us = min(max(round_below((low_us + high_us) * 3 // 4), low_us), high_us)
-    return scenario.replace(think_min_us=think_us) if part.has_slow_clients else scenario
+    return scenario.derive(think_min_us=think_us) if part.has_slow_clients else scenario

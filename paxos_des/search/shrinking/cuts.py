@@ -32,14 +32,14 @@ DAMAGING = frozenset(
 
 def without_nemesis(scenario: Scenario) -> Scenario:
     """Return a scenario without its nemesis, but with the disks and clocks that it needed."""
-    return scenario.replace(**keys_without_nemesis(scenario), **devices_of(scenario))
+    return scenario.derive(**keys_without_nemesis(scenario), **devices_of(scenario))
 
 
 def with_faults(scenario: Scenario, faults: tuple[Fault, ...]) -> Scenario:
     """Return a scenario with other `faults`, but with the disks and clocks that it had."""
-    other = scenario.replace(faults=faults)
+    other = scenario.derive(faults=faults)
     is_same = (other.has_disks, other.has_clocks) == (scenario.has_disks, scenario.has_clocks)
-    return other if is_same else other.replace(**devices_of(scenario))
+    return other if is_same else other.derive(**devices_of(scenario))
 
 
 def may_come_closer(scenario: Scenario) -> bool:
@@ -103,7 +103,7 @@ def replace_nemesis(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule
     # Faults of one instant happen in the order of the schedule, and some come after the healing.
     lasting = tuple(one for one in schedule if (it := fault_of(one)) and it.kind == "leave")
     healed = (*without(schedule, lasting), healing, *lasting)
-    endless = scenario.replace(stop_when="horizon")  # a run with a nemesis outlasts its requests
+    endless = scenario.derive(stop_when="horizon")  # a run with a nemesis outlasts its requests
     schedules = (schedule,) if nemesis.ends == "own" else (schedule, healed)
     return oracle.first_failing(product((scenario, endless), schedules)) or failing
 

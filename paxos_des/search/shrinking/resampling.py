@@ -112,7 +112,7 @@ class Resampler:
             scenario, _ = next(shorter(scenario, ()), (scenario, ()))
         calm = without_nemesis(scenario)
         with suppress(ScenarioError):
-            calm = calm.replace(requests=min(calm.requests, mix.requests * calm.clients))
+            calm = calm.derive(requests=min(calm.requests, mix.requests * calm.clients))
             keys: dict[str, Any] = {
                 "drop": calm.drop and max(calm.drop, mix.drop),
                 "duplicate": calm.duplicate and max(calm.duplicate, mix.duplicate),
@@ -125,8 +125,8 @@ class Resampler:
                     nemesis, every_us=nemesis.every_us // mix.pace, lasts_us=lasts_us
                 )
                 # As with the nemesis, the run goes on after the last answer.
-                calm = calm.replace(
+                calm = calm.derive(
                     stop_when="horizon", horizon_us=min(calm.horizon_us, nemesis.until_us + 1)
                 )
-            return calm.replace(**keys), calm
+            return calm.derive(**keys), calm
         return calm, calm

@@ -130,8 +130,8 @@ def _with_faults_in_scenario(
     known = set(map(timeless, own))
     back = {one: it for one in schedule if (it := fault_of(one)) and timeless(it) in known}
     if not back:  # only later passes remove the last one: it may make lost messages unnecessary
-        return scenario.replace(faults=tuple(own)), schedule
-    return scenario.replace(faults=(*scenario.faults, *back.values())), without(schedule, back)
+        return scenario.derive(faults=tuple(own)), schedule
+    return scenario.derive(faults=(*scenario.faults, *back.values())), without(schedule, back)
 
 
 def _cost(run: ScriptedRun) -> int:

@@ -45,7 +45,7 @@ def shorten_run(
     scenarios = [failing.scenario]
     if not (oracle.is_final or oracle.fairness):  # no run may end before a deadline
         with suppress(ScenarioError):
-            scenarios.insert(0, failing.scenario.replace(liveness_deadline_us=None))
+            scenarios.insert(0, failing.scenario.derive(liveness_deadline_us=None))
     ended = ((ended_after(one, factor * failing.at_us), failing.schedule) for one in scenarios)
     return oracle.first_failing(ended) or failing
 
@@ -55,7 +55,7 @@ def remove_with_more_time(oracle: Oracle, failing: FailingSchedule) -> FailingSc
     horizon_us = (oracle.failure.original or oracle.failure).scenario.horizon_us
     if horizon_us <= failing.scenario.horizon_us:
         return failing
-    scenario, schedule = failing.scenario.replace(horizon_us=horizon_us), failing.schedule
+    scenario, schedule = failing.scenario.derive(horizon_us=horizon_us), failing.schedule
     candidates = [(scenario, without(schedule, [one])) for one in reversed(schedule)]
     for fault in scenario.faults:
         candidates += without_faults(scenario, schedule, [fault])

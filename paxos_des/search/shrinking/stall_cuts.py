@@ -72,7 +72,7 @@ class StallCutter:
         fewer = ({"requests": count} for count in counts if count < scenario.requests)
         for keys in ({"clients": 1, "requests": 1}, *fewer) if scenario.requests > 1 else ():
             with suppress(ScenarioError):
-                if found := self._with_any_seed(scenario.replace(**keys), failing.schedule):
+                if found := self._with_any_seed(scenario.derive(**keys), failing.schedule):
                     return found
         return failing
 
@@ -81,7 +81,7 @@ class StallCutter:
     ) -> FailingSchedule | None:
         seeds = dict.fromkeys((scenario.default_seed, *range(tries - 1)))
         return self._oracle.first_failing(
-            (scenario.replace(default_seed=seed), schedule) for seed in seeds
+            (scenario.derive(default_seed=seed), schedule) for seed in seeds
         )
 
 

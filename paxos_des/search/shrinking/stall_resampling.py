@@ -84,7 +84,7 @@ class StallResampler:
         need no overrides.
         """
         oracle, seed = self._oracle, self._random.randrange(_SEEDS)
-        scenario = failing.scenario.replace(default_seed=seed, stop_when=self._stop_when)
+        scenario = failing.scenario.derive(default_seed=seed, stop_when=self._stop_when)
         schedule = _schedule_with(faults, failing.schedule)
         if not oracle.is_allowed(scenario, schedule):
             return None
@@ -98,7 +98,7 @@ class StallResampler:
             return None
         # If all requests are answered before the last fault, only the horizon keeps the run going.
         scenario = with_end(scenario, tried.at_us)
-        for one in (scenario, scenario.replace(stop_when="horizon")):
+        for one in (scenario, scenario.derive(stop_when="horizon")):
             choices = WatchedChoices(seed, schedule, remember="schedule")
             if recorded := oracle.sample(one, choices, events_max):
                 with_losses = oracle.still_fails(one, recorded.schedule)

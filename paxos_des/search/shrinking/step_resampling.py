@@ -152,11 +152,11 @@ class StepResampler:
         """
         calm = without_nemesis(self._found.scenario)
         with suppress(ScenarioError):
-            calm = calm.replace(requests=min(calm.requests, requests * calm.clients))
+            calm = calm.derive(requests=min(calm.requests, requests * calm.clients))
             keys: dict[str, Any] = {"fsync": Constant(median_us(calm.fsync))}
             if has_fixed_delay:
                 keys["delay"] = Constant(median_us(calm.delay))
             if not thinks:
                 keys["think_max_us"] = calm.think_min_us
-            return calm.replace(**keys), calm
+            return calm.derive(**keys), calm
         return calm, calm

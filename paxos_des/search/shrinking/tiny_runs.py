@@ -64,7 +64,7 @@ def _runs(oracle: Oracle, given: Scenario, nemesis: NemesisConfig) -> Iterator[S
     try other partitions with more requests.
     """
     tiny, small = (
-        without_nemesis(given).replace(
+        without_nemesis(given).derive(
             clients=min(given.clients, 2),
             requests=min(given.requests, requests),
             stop_when=given.stop_when if oracle.is_final else "horizon",
@@ -73,7 +73,7 @@ def _runs(oracle: Oracle, given: Scenario, nemesis: NemesisConfig) -> Iterator[S
         )
         for requests in (2, 4)
     )
-    yield from ((one, ()) for one in (tiny, small.replace(clients=1), small))
+    yield from ((one, ()) for one in (tiny, small.derive(clients=1), small))
     if "partition" not in nemesis.may_draw or nemesis.without:
         return
     servers, (shortest_us, longest_us) = given.roles.servers, nemesis.lasts_us
