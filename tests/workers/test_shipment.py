@@ -55,6 +55,7 @@ class Server(Node):
 
     def on_request(self, request):
         assert not self.has_bug
+        self.learned(0, "same")
         self.send(self.nodes, Ping(request.number))
         self.reply(request, time.time() if self.reads_clock else None)
 
