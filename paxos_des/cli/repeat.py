@@ -36,6 +36,7 @@ def repeat_words(scenario: Scenario, written: Written | None) -> list[str]:
     that a sweep accepts, such as those of another compared protocol. Then the arguments keep only
     the user's start and protocol, or else describe the scenario from scratch.
     """
+    scenario = _without_late_faults(scenario)
     if written is not None:
         protocol = {key: one for key, one in written.keys.items() if key == "protocol"}
         for attempt in (written, Written(written.start, protocol)):
@@ -43,6 +44,15 @@ def repeat_words(scenario: Scenario, written: Written | None) -> list[str]:
                 if words := _completed(attempt, scenario):
                     return words
     return scenario_words(scenario)
+
+
+def _without_late_faults(scenario: Scenario) -> Scenario:
+    """Remove the faults after the horizon, which change no run, but which `run` refuses."""
+    faults = tuple(fault for fault in scenario.faults if fault.at_us < scenario.horizon_us)
+    if faults == scenario.faults:
+        return scenario
+    early = scenario.derive(faults=faults)
+    return early if early.has_disks == scenario.has_disks else early.derive(disks="on")
 
 
 def _completed(written: Written, scenario: Scenario) -> list[str] | None:

@@ -125,3 +125,14 @@ def test_the_command_adds_only_what_the_sweep_chose(arguments, start):
     keys = {word.partition("=")[0] for word in shlex.split(rest)} - {"connections"}
 
     assert keys == {"--seed", "0", *document["chosen"], *["--set"] * bool(document["chosen"])}
+
+
+@pytest.mark.parametrize("kind", ["crash", "wipe"])
+def test_the_command_leaves_out_a_fault_after_the_horizon(kind):
+    fault = f'--set=faults=[{{at="4s", {kind}="acceptor-0"}}]'
+    printed = in_process("sweep", fault, "--vary=horizon=400ms", *BRIEF, "--out=out")[1]
+
+    code, again, told = in_process(*shlex.split(json.loads(printed)["worst_command"])[1:], "--json")
+
+    assert code == 0, told
+    assert json.loads(again)["digest"] == rerun(load_table("out/table.parquet"), 0).digest
