@@ -59,8 +59,8 @@ def picture_of(
         colour = "bad" if violation or overview.unanswered_us else "text"
         for sentence in told.head:
             drawing.paragraph(sentence, colour)
-    elif run.gap is not None:
-        drawing.paragraph(f"The verdict is unknown: {run.gap}", "bad")
+    elif why := run.gap or run._doubt:
+        drawing.paragraph(f"The verdict is unknown: {why}", "bad")
     drawing.y += MARGIN
     if steps is not None:
         steps.draw(drawing)

@@ -60,6 +60,8 @@ def tell(
         cluster.env.stop()
 
     again = _simulate(run, schedule, checks, extend, attention)
+    if schedule is None:
+        again._doubt = run._doubt  # a repetition lacks the checks and warnings that caused it
     return Story(again, recorder, view.wording, view.reader, until_us)
 
 
@@ -108,11 +110,14 @@ def _simulate(
     watch: Callable[[Cluster], object],
     attention: Attention,
 ) -> Run:
+    watchers = [watch]
+
     def extend(cluster: Cluster) -> None:
         limit_trace(cluster)
         if run.extend is not None:
             run.extend(cluster)
-        watch(cluster)
+        if watchers:  # a second cluster only confirms a lost write
+            watchers.pop()(cluster)
 
     # The tracer of coverage.py pairs calls with returns, so it has to stop and go on in one frame.
     tracer = sys.gettrace()

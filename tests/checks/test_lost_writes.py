@@ -263,3 +263,9 @@ class Deletes(Server):
 def test_a_conditional_write_may_skip_the_log_without_a_warning():
     with warnings.catch_warnings(action="error"):
         assert simulate(scenario(Deletes, params={"skips": 1})).ok
+
+
+def test_an_explanation_has_no_steps_of_the_confirming_run():
+    steps = simulate(scenario()).explain(node="node-0")
+
+    assert steps.count("node-0 starts") == 1

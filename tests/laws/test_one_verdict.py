@@ -1,6 +1,7 @@
 """A pass is `unknown` in every command and function if the user's code or check did not run."""
 
 import json
+from pathlib import Path
 
 import pytest
 from planted_mistakes import MISTAKES, Mistake, on_start
@@ -11,7 +12,7 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos import Leader, StableProposer
 from paxos_des.search import explore, fuzz
 from paxos_des.support.diagnostic_kinds import KINDS
-from paxos_des.sweep import sweep
+from paxos_des.sweep import rerun, sweep
 
 pytestmark = [
     pytest.mark.filterwarnings("ignore::UserWarning"),
@@ -219,3 +220,21 @@ class Variant(Leader):
 def test_a_sweep_is_unknown_only_if_no_point_uses_a_component(ways, verdict):
     table = sweep({"phase1": ways}, protocol=Variant, replications=1, diagnose=False, jobs=1)
     assert table.attrs["verdict"] == verdict
+
+
+def test_the_trace_and_the_reports_of_a_run_keep_its_unknown_verdict():
+    code, _ = command("run", MISTAKES["dropped-call"].write(), "--trace=t.jsonl", "--svg=run.svg")
+    in_process("show", "t.jsonl", "--html=shown.html")
+
+    assert code == 3
+    assert "the verdict is unknown" in in_process("show", "t.jsonl")[1]
+    for name in ("run.svg", "shown.html"):
+        assert "The verdict is unknown" in Path(name).read_text(encoding="utf-8")
+
+
+def test_a_warning_does_not_make_a_rerun_differ_from_its_row(recwarn):
+    keys = MISTAKES["dropped-call"].write()
+    table = sweep({"retry_jitter": [0.5]}, replications=1, warm_up="0s", jobs=1, **keys)
+
+    assert rerun(table, 0).verdict == table.attrs["verdict"] == "unknown"
+    assert not [one for one in recwarn if "differs from its row" in str(one.message)]

@@ -253,8 +253,8 @@ class _Encoder:
         first = next((one for one in steps if one.kind == "first-broken"), None)
         broken = next((one for one in reversed(steps) if one.kind == "broken"), None)
         head: Text = ("No check is violated.",)
-        if story.run.gap is not None and violation is None:
-            head = (f"The verdict is unknown: {story.run.gap}.",)
+        if (why := story.run.gap or story.run._doubt) and violation is None:
+            head = (f"The verdict is unknown: {why}.",)
         elif failing is not None and differs < 0:
             head = ("This changes nothing.",)
         elif broken is not None:
