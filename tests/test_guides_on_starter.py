@@ -239,7 +239,7 @@ EXPECTED = {
             "proposals is violated",
             {"--out": "--timeouts 2 --set leaders=2 --set acceptors=1 --out"},
         ),
-        Example("duplicates=1", "ok", {"duplicates=1": "timeouts=1"}),
+        Example("duplicates=1", "ok", {"), duplicates=1": ", leaders=1), timeouts=1"}),
     ],
     "traces": [
         Example("--trace", f"{OK} … {DIGEST}", writes={"duel.jsonl": '"Heartbeat"'}),
