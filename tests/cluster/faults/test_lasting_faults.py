@@ -270,26 +270,10 @@ def test_a_protocol_that_needs_all_nodes_is_not_blamed_if_one_is_lost():
     assert simulate(scenario, schedule=[crash]).verdicts["liveness"] == "unknown"
 
 
-@pytest.mark.parametrize("value", [0, 4, -1, "most", 1.5, True, [2]])
+@pytest.mark.parametrize("value", [0, 4, -1, "most", 1.5, True, [2], ("node-0",), lambda _: 2])
 def test_a_wrong_number_of_needed_nodes_is_refused(value):
     with pytest.raises(ScenarioError, match=r"Needs.nodes_needed: expected 'all', or a number fr"):
         Scenario(protocol=needing(value))
-
-
-def test_a_class_that_uses_the_name_for_itself_runs_as_before_with_a_warning():
-    class Lists(Copies):
-        nodes_needed = ("node-0",)
-
-        def backups(self):
-            return self.nodes_needed
-
-    class Computes(Copies):
-        def nodes_needed(self):
-            return 2
-
-    for kind in (Lists, Computes):
-        with pytest.warns(UntestedWarning, match="nodes_needed has no effect on faults"):
-            assert len(left_in(simulate(with_keys(SHORT, kind), seed=0))) == 1
 
 
 def test_the_number_may_come_from_a_later_base_class_or_be_only_a_field():
