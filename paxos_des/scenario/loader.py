@@ -49,7 +49,7 @@ NAMED_FILES: dict[Path, ModuleType] = {}
 """The current module of each file that the user has named."""
 SOURCES: dict[Path, bytes] = {}
 """What those files, and the files that they use, contained when they were imported."""
-BORROWED: dict[ModuleType, dict[str, Path]] = {}
+BORROWED: dict[ModuleType, list[str]] = {}
 """For a named file, the modules that it finds only in the directories of earlier protocols."""
 RETIRED: set[ModuleType] = set()
 _OURS: set[Path] = set()
@@ -133,7 +133,7 @@ def _load(file: Path, root: Path, given: str, where: str) -> ModuleType:
         NAMED_FILES[file] = module
         others = {*map(Path, {*sys.path} - {*_users_path()})} - {root, *folders}
         used = used_files(file, root).items()
-        BORROWED[module] = {name: one for name, one in used if root_of(name, one) in others}
+        BORROWED[module] = [name for name, one in used if root_of(name, one) in others]
         if given.endswith(".py"):
             _BY_PATH.add(module_file(top) or file)
         return module
@@ -166,7 +166,8 @@ def _import_script(file: Path) -> ModuleType:
     late = {hidden.name for hidden in hidden_files(file, file.parent)} - sys.modules.keys()
     if late:  # a handler will import these neighbours
         sys.path.insert(0, home)
-        if late.isdisjoint(sys.stdlib_module_names):
+        unused = {one.stem for one in file.parent.glob("*.py")} - {*used_files(file, file.parent)}
+        if unused & sys.stdlib_module_names and not late & sys.stdlib_module_names:
             sys.path.insert(0, sysconfig.get_path("stdlib"))
     return module
 
