@@ -259,9 +259,9 @@ EXPECTED = {
     ],
     "concepts": [Example("schedule=", "overrides, such as … the same run: True")],
     "measured-networks": [
-        Example("measured.toml", "--set leaders=1 … median 62.75 ms"),
-        Example("measured.toml", "answered 100 requests; latency: median 62.75 ms"),
-        Example("measured.toml", "answered 100 requests; latency: median 92.3 ms"),
+        Example("measured.toml", "3 acceptors, 1 leader … median 61.75 ms"),
+        Example("measured.toml", "answered 100 requests; latency: median 61.75 ms"),
+        Example("measured.toml", "answered 100 requests; latency: median 61.65 ms"),
     ],
     "variants": [
         Example("show", "slot 0 acceptor-0 … chosen … chosen"),
