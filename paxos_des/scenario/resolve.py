@@ -34,10 +34,10 @@ from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol_change import replaced_workload, without_overridden
 from paxos_des.scenario.protocols import definition_of
 from paxos_des.scenario.rules import NodeCounts, failed_counts
+from paxos_des.scenario.unserved_clients import NO_WORKLOAD
 from paxos_des.scenario.user_keys import UserKeys
 
 Values = Mapping[str, Any]
-NO_WORKLOAD = {"requests": 0, "clients": 0, "stop_when": "horizon"}
 
 
 def resolve(user: UserKeys) -> dict[str, Any]:
@@ -121,7 +121,7 @@ class _Resolution:
         if not requests:
             # With `run`, `requests = 0` leaves idle clients, on which released digests depend.
             return is_adapted or bool(protocol.groups_with_run)
-        is_wanted = is_adapted or "requests" in self.given or "protocol" not in self.given
+        is_wanted = is_adapted or self._is_firm("requests") or "protocol" not in self.given
         return is_wanted and bool(protocol.contacts.fallback)
 
     def _fit_operations(self) -> None:

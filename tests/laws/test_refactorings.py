@@ -19,7 +19,7 @@ DISABLED_HANDLERS = {
 }
 EQUIVALENT = [name for name in REFACTORINGS if name not in DISABLED_HANDLERS]
 MAY_WANT_CLIENTS = "alone-run-both-any"  # its `receive()` would take a request, too
-CALM = Scenario(clients=3, requests=6, delay="uniform 1ms 5ms", horizon="3s")
+CALM = Scenario(clients=3, requests=6, delay="uniform 1ms 5ms", horizon="3s").with_given_keys(())
 """Each proposer gets a value chosen, so the bug shows with any seed."""
 
 

@@ -30,6 +30,11 @@ class Member(Node):
         self.leader = max(self.leader, sender)
 
 
+class Listens(Node):
+    def run(self):
+        yield self.receive()
+
+
 class Edited(Member):
     pass
 
@@ -58,6 +63,8 @@ def test_the_users_requests_are_refused_unless_a_file_sets_them_for_another_prot
         Scenario(requests=5).replace(protocol=Member)
     with pytest.warns(UserWarning, match="requests and clients have no effect"):
         assert Scenario.load(file, protocol=Member) == Scenario(name="mine", protocol=Member)
+    with pytest.warns(UserWarning, match="requests and clients have no effect"):
+        assert Scenario.load(file, protocol=Listens).clients == 0
 
 
 def test_an_example_keeps_the_clients_that_its_schedule_may_name():
