@@ -45,6 +45,17 @@ def resolve(user: UserKeys) -> dict[str, Any]:
     return _Resolution(user).values
 
 
+def refuse_puts(user: UserKeys) -> None:
+    """Refuse a choice of plain writes. In a saved run, `puts` stands for a class's `operations`."""
+    key = user.keys.get("operations")
+    if key and not key.value.weights and definition_of(user.protocol).declared.operations:
+        message = (
+            f"{key.where}operations: 'puts' cannot replace the operations of a class; remove the "
+            'key, or set state_machine="kv" and operations={put=1}'
+        )
+        raise ScenarioError(message)
+
+
 class _Resolution:
     def __init__(self, user: UserKeys) -> None:
         self.user, self.protocol = user, definition_of(user.protocol)

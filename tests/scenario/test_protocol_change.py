@@ -3,6 +3,7 @@
 import re
 import tomllib
 import warnings
+from dataclasses import replace
 from itertools import permutations
 from pathlib import Path
 
@@ -136,6 +137,16 @@ def test_the_users_operations_keep_the_workload_in_any_order():
         assert Scenario.from_dict(scenario.to_dict(), where="saved") == scenario
 
 
+def test_plain_writes_are_refused_if_the_class_has_operations():
+    for first, second in permutations([{"protocol": Tally}, {"operations": "puts"}]):
+        with pytest.raises(InputError, match="'puts' cannot replace the operations of a class"):
+            Scenario().replace(**first).replace(**second)
+    scenario = Scenario(protocol=Tally)
+
+    assert Scenario(**scenario.to_dict()).replace(drop=0) == scenario == replace(scenario)
+    assert "operations" not in Scenario(**scenario.to_dict()).given_values()
+
+
 def test_a_variant_of_paxos_keeps_the_state_machine_that_it_runs():
     class Reader(Leader):
         operations = (("get", "x"),)
@@ -149,7 +160,6 @@ def test_a_variant_of_paxos_keeps_the_state_machine_that_it_runs():
         ("wan", {}),
         ("lossy", {"faults": [], "acceptors": 5}),
         ("crashes", {}),
-        ("crashes", {"operations": "puts", "key_count": 1}),
         ("crashes", {"operations": {"get": 1}, "key_count": 1}),
     ],
 )

@@ -103,6 +103,7 @@ def test_the_refusal_of_unclear_roles_has_options_that_work():
     assert_refuses("set nodes=3", said)
     assert classes_of(Scenario(protocol=protocol)) == "acceptor=Mine leader=Leader"
     assert in_process("fuzz", file, "--set=nodes=3", "--seeds=1", "--jobs=1")[0] == 0
+    assert eval(repr(alone := Scenario(protocol=file, nodes=3))) == alone  # noqa: S307
 
 
 @pytest.mark.parametrize("is_beside", [False, True])
