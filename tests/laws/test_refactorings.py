@@ -12,7 +12,6 @@ from paxos_des.search import explore, fuzz, replay_failure
 pytestmark = [pytest.mark.interpreter, pytest.mark.usefixtures("restored_import_path")]
 DISABLED_HANDLERS = {
     "on-request-run": ["Proposer.on_request"],
-    "run-started-by-role": ["Acceptor.on_start", "Proposer.on_start"],
     "run-and-on-start": ["Proposer.on_start"],
     "run-and-base-on-start": ["_State.on_start"],
     "run-and-on-message": ["Acceptor.on_message"],

@@ -50,6 +50,28 @@ def test_run_of_a_role_is_called():
             assert simulate(DUEL.replace(protocol=twin), seed=seed).digest == digest
 
 
+class Counts(Node):
+    def on_start(self):
+        self.count = 0
+
+    def run(self):
+        self.on_start()
+        yield self.sleep(0.01)
+        self.learned(self.count, self.name)
+
+
+class CountsLater(Counts):
+    def run(self):
+        yield self.sleep(0.01)
+        yield from super().run()
+
+
+def test_a_run_that_extends_that_of_its_base_is_the_main_process():
+    run = simulate(Scenario(protocol=CountsLater, nodes=3, horizon="1s"))
+
+    assert run.first_violation.check == "agreement"
+
+
 def test_explore_starts_run_of_a_role():
     assert explore(DUEL.replace(protocol=Careless, acceptors=1)).failure.check == "agreement"
 
