@@ -132,21 +132,33 @@ def _roles_beside(kind: type[Node]) -> Kinds:
     """Return the protocol that a class and its neighbours may form. In a test module, those of a
     whole protocol belong to other tests.
     """
-    is_in_test = kind.__module__.rpartition(".")[2].startswith("test_")
-    return {} if is_in_test and _has_outcome(kind) else _with_other_roles([kind])
+    return {} if _is_in_test(kind) and _has_outcome(kind) else _with_other_roles([kind])
+
+
+def _is_in_test(kind: type[Node]) -> bool:
+    return kind.__module__.rpartition(".")[2].startswith("test_")
+
+
+def _may_serve_alone(kind: type[Node]) -> bool:
+    """Return whether a class responds to requests, rather than only passing them on."""
+    passes_on = calls(kind, "redirect") or calls(kind, "send")
+    return serves_requests(kind) and (calls(kind, "reply") or not passes_on)
 
 
 def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:
     """Return the classes beside a base of a class that may be other roles, with the class itself.
-    A test module or a notebook has many unrelated classes, so its own are not counted.
+    A test module has many unrelated classes, so its own are not counted. A script's or a notebook's
+    count only if one other class gives the checks something to judge, and this one does not.
     """
     for base, module in _bases_of(kind):
-        if is_object and module.__name__ == kind.__module__:
-            continue
         classes = _original_classes(module)
         roles = {role: classes[one] for role, one in _roles_of(classes).items()}
+        if is_object and module.__name__ == kind.__module__:
+            is_helper = not _has_outcome(kind) and sum(map(_has_outcome, roles.values())) == 1
+            if _is_in_test(kind) or not is_helper:
+                continue
         extended = [one for one in roles.values() if issubclass(kind, one)]
-        all_serve = all(map(serves_requests, roles.values()))
+        all_serve = all(map(_may_serve_alone, roles.values()))
         are_alternatives = all_serve and _SUPPORTING_ROLES.isdisjoint(roles)
         if len(roles) > 1 and extended == [base] and not are_alternatives:
             return {_group_name(role): kind if one is base else one for role, one in roles.items()}

@@ -10,10 +10,12 @@ import pytest
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import as_scenario
 
 BODIES = {
     "serves": "def on_request(self, request): self.reply(request)",
+    "relays": "def on_request(self, request): self.send('sequencer-0', request)",
     "helps": "def on_message(self, sender, message): pass",
     "fails": "def on_start(self): assert len(self.nodes) == 3",
 }
@@ -113,6 +115,20 @@ def test_a_subclass_of_one_of_three_roles_never_runs_alone(role, is_beside):
     file = write(f"{roles}, {variant}") if is_beside else write(variant, imports=write(roles))
 
     assert_refuses(f"{role.lower()}={file}:Mine", in_process("run", f"{file}:Mine"))
+
+
+@pytest.mark.parametrize("role", ["Sequencer", "Replica"])
+def test_a_subclass_of_a_server_or_of_its_relay_never_runs_alone(role):
+    file = write(f"Mine({role}) helps", imports=write("Sequencer serves, Replica relays"))
+
+    assert_refuses(f"{role.lower()}={file}:Mine", in_process("run", file))
+
+
+def test_a_helper_role_that_is_passed_from_a_script_never_runs_alone():
+    file = write("Boss serves, Worker helps, Auditor helps, Mine(Worker) helps")
+
+    with pytest.raises(ScenarioError, match="cannot tell which classes run beside Mine"):
+        Scenario(protocol=import_module(Path(file).stem).Mine)
 
 
 def test_a_dict_of_groups_says_which_role_a_subclass_replaces():
