@@ -120,6 +120,7 @@ def test_histories_are_hashable_and_list_only_groups_that_learn():
         assert list(histories) == ["learner-0", "learner-1", "learner-2"]
         assert {len(set(slot)) for slot in zip_longest(*histories.values())} == {1}
         assert histories["learner-0"][0] == {"by": ["all"]}
+        assert type(histories)(histories) == type(histories)(iter(histories.items())) == histories
         assert histories["learner-0"] == run._histories["learner-0"]
         assert histories["learner-0"].hash == run._histories["learner-0"].hash
         assert tuple(histories["voter-0"]) == tuple(histories.get("voter-1")) == ()
