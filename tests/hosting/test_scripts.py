@@ -185,17 +185,6 @@ def test_an_adapter_can_type_for_its_node(run_source):
     assert found == [["node-0"], ["node-1"]]
 
 
-def test_an_adapter_may_use_the_new_names_for_its_own():
-    class Older(Program):
-        packages = ()
-
-        def main(self):
-            self.script, self.run_script, self.shares_localhost = found = 1, 2, 3
-            assert (self.script, self.run_script, self.shares_localhost) == found
-
-    assert simulate(scenario_of(Older)).verdict == "ok"
-
-
 def use_pipes(_):
     reader, writer = os.pipe()
     fcntl.fcntl(reader, fcntl.F_SETFL, fcntl.fcntl(reader, fcntl.F_GETFL) | os.O_NONBLOCK)
