@@ -11,7 +11,7 @@ bandwidth.
 """
 
 from bisect import bisect_right
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from copy import copy as shallow_copy
 from functools import partial
 from typing import Any
@@ -228,13 +228,11 @@ def run_scheduled(
     )  # fmt: skip
 
 
-def scheduled_choices(
-    scenario: Scenario, seed: int | None = None, operations: Iterable[Choice] = ()
-) -> ChoiceSource:
+def scheduled_choices(scenario: Scenario, seed: int | None = None) -> ChoiceSource:
     """Return the choices of a scheduled run: only operations, chances and the failed nodes are
-    random, or given by overrides. They are recorded. The scheduler decides everything else.
+    random. They are recorded. The scheduler decides everything else.
     """
-    choices = ChoiceSource(None, operations, remember="schedule")
+    choices = ChoiceSource(None, (), remember="schedule")
     choices.keyed_places = _places_of_operations(scenario)
     choices.operations = None if seed is None else SeededRandom(seed)
     return choices

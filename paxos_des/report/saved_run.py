@@ -19,8 +19,8 @@ from paxos_des.search.failures.edits import with_code
 from paxos_des.search.failures.failure import Failure, note_on_checks
 from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.size_limits import check_size
+from paxos_des.support.file_formats import BYTES_MAX
 from paxos_des.support.files import (
-    BYTES_MAX,
     format_json,
     reject_file,
     reject_os_errors,

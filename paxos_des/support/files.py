@@ -22,8 +22,7 @@ from paxos_des.errors import (
     mismatch,
     raise_if_from_outside,
 )
-from paxos_des.support.file_formats import BYTES_MAX as BYTES_MAX  # noqa: PLC0414 - re-exported
-from paxos_des.support.file_formats import format_of
+from paxos_des.support.file_formats import BYTES_MAX, format_of
 from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from paxos_des.errors import InputError
-from paxos_des.support.diagnostic_kinds import InputWarning as InputWarning  # noqa: PLC0414 - it was defined here
+from paxos_des.support.diagnostic_kinds import InputWarning
 from paxos_des.support.diagnostics import Diagnostic, warn
 
 DATA_BYTES_MAX = 2**26
@@ -31,14 +31,12 @@ _NOT_TEXT = {
 _START = 256
 _PART_IN_UTF_16 = re.compile("\0[^\0]\0[^\0]\0")
 _FORMULA = re.compile(r"(?![+-](\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\Z)'*\s*[=+@-]", re.ASCII)
-"""With apostrophes in front too, so that `text_of_cell` can tell whether one was added."""
+"""With apostrophes in front too, so that a reader can tell whether one was added."""
 
 
-def warn_about_input(
-    message: str, kind: str = "input-assumption", category: type[Warning] = InputWarning
-) -> None:
+def warn_about_input(message: str, kind: str = "input-assumption") -> None:
     """Report a diagnostic that needs no run. Its message starts with its subject."""
-    warn(Diagnostic(kind, message.partition(": ")[0], message), category=category)
+    warn(Diagnostic(kind, message.partition(": ")[0], message), category=InputWarning)
 
 
 def decode_text(
@@ -97,11 +95,6 @@ def csv_cell(value: object) -> object:
     apostrophe in front.
     """
     return f"'{value}" if isinstance(value, str) and _FORMULA.match(value) else value
-
-
-def text_of_cell(cell: str) -> str:
-    """Return the text of which `csv_cell` has made this cell."""
-    return cell[1:] if cell.startswith("'") and _FORMULA.match(cell, 1) else cell
 
 
 def _decode(content: bytes, code_pages: list[str]) -> str:

@@ -7,9 +7,9 @@ import pytest
 from fault_tables import fault_table
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import InputError
 from paxos_des.search import explore
+from paxos_des.testing import UntestedWarning
 
 
 class Beat(NamedTuple):

@@ -23,7 +23,7 @@ from paxos_des.search.failures.possible_runs import why_impossible
 
 pytestmark = [
     pytest.mark.usefixtures("restored_import_path", "no_fresh_process"),
-    pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning"),
+    pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
 ]
 EASY = BUGS["caspaxos.RetryAppliesTwice"]
 JOB = Job(EASY.buggy_keys(), seconds=600, seeds=20, max_failures=100)

@@ -14,7 +14,7 @@ from paxos_des.hosting.adapter import sharing
 from paxos_des.hosting.imports import code_cache
 from paxos_des.search.failures.fresh_process import RunRequest
 from paxos_des.search.failures.reproducibility import find_difference
-from paxos_des.support.text import InputWarning
+from paxos_des.support.diagnostic_kinds import InputWarning
 
 CRASH = [{"at": "2s", "crash": "node-0", "duration": "1ms"}]
 START = """

@@ -7,12 +7,12 @@ import pytest
 from programs import scenario_of
 
 from paxos_des import Program, simulate
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import ScenarioError
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
+from paxos_des.testing import UntestedWarning
 
 pytestmark = pytest.mark.interpreter
 

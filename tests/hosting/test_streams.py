@@ -16,11 +16,11 @@ from programs import outcome, scenario_of
 from sizes import sized
 
 from paxos_des import Program, simulate
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
+from paxos_des.testing import UntestedWarning
 
 PORT = 7000
 DELAY = "uniform 1ms 20ms"

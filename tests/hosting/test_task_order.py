@@ -8,11 +8,11 @@ import pytest
 from programs import scenario_of
 
 from paxos_des import Program, simulate
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
+from paxos_des.testing import UntestedWarning
 
 
 class Committer(Program):

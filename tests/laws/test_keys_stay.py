@@ -20,7 +20,7 @@ from paxos_des.sim.fault_kinds import RULES
 from paxos_des.testing import runs, scenarios
 
 pytestmark = [
-    pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning"),
+    pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
     pytest.mark.usefixtures("no_fresh_process"),
 ]
 START_US, HOUR_US = 20_000, 3_600_000_000

@@ -21,7 +21,7 @@ from paxos_des.testing import runs
 
 pytestmark = [
     pytest.mark.usefixtures("no_fresh_process"),
-    pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning"),
+    pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
 ]
 TIMERS = {"tick": (400_000, 800_000)}
 SHORT = {"horizon": "3s", "nemesis.until": "2s"}

@@ -12,7 +12,7 @@ import pytest
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import fuzz, replay_failure
-from paxos_des.support.text import InputWarning
+from paxos_des.support.diagnostic_kinds import InputWarning
 
 pytestmark = pytest.mark.interpreter
 CODE = """from paxos_des import Node

@@ -17,8 +17,8 @@ from projects import CODE, CODES, project, write  # noqa: F401 - a fixture
 from sizes import sized
 
 from paxos_des import InputError, Scenario, simulate
+from paxos_des.support.diagnostic_kinds import InputWarning
 from paxos_des.support.reachable_code import code_of
-from paxos_des.support.text import InputWarning
 from paxos_des.workers.made_with import made_with
 
 pytestmark = pytest.mark.interpreter

@@ -17,7 +17,7 @@ from sizes import sized
 from paxos_des import InputError, Scenario, simulate
 from paxos_des.search import Failure, replay_failure
 from paxos_des.search.failures.shell_commands import file_command
-from paxos_des.support.text import InputWarning
+from paxos_des.support.diagnostic_kinds import InputWarning
 
 pytestmark = [
     pytest.mark.interpreter,

@@ -14,7 +14,7 @@ from shell import assert_refuses, in_process
 
 from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.search import Failure
-from paxos_des.support.text import InputWarning
+from paxos_des.support.diagnostic_kinds import InputWarning
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.plan import points_of
 from paxos_des.testing import scenarios

@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 
 from paxos_des import Scenario, simulate
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.sim import choices
 from paxos_des.sim.choices import (
     Choice,
@@ -18,6 +17,7 @@ from paxos_des.sim.choices import (
     probability_threshold,
     stream_id,
 )
+from paxos_des.testing import UntestedWarning
 
 pytestmark = pytest.mark.smoke
 DELAYS = stream_id("delay", ("a", "b"))

@@ -10,7 +10,7 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.sim.choices import MESSAGES_FIRST, Choice, ChoiceKey
 from paxos_des.sim.describe import describe
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning")
+pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 LEASE, NOTE_EVERY, HORIZON = 0.0505, 0.01, 0.2
 HOLDER = "holder-0"
 

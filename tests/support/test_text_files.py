@@ -12,7 +12,7 @@ from shell import assert_refuses, in_process
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.paxos.mutants.mutant import saved_schedule
-from paxos_des.support.text import csv_cell, decode_text, text_of_cell
+from paxos_des.support.text import csv_cell, decode_text
 
 
 @pytest.mark.parametrize("command", ["run", "check", "replay"])
@@ -101,5 +101,5 @@ def test_a_character_that_only_looks_like_a_space_is_named(tmp_path):
         *((text, text) for text in ("-5", "+1.5e-3", "a=1", "'a", "")),
     ],
 )
-def test_a_cell_is_no_formula_and_gives_its_text_back(text, cell):
-    assert (csv_cell(text), text_of_cell(cell)) == (cell, text)
+def test_a_cell_is_no_formula(text, cell):
+    assert csv_cell(text) == cell

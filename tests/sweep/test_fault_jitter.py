@@ -75,7 +75,7 @@ class Batcher(Node):
                 self.reply(self.waiting.pop())
 
 
-@pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning")
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_the_mean_outage_of_a_simpy_protocol():
     """A cut of 500 ms hides one batch, or two in a quarter of all phases. The time between two
     visible batches is then 800 or 1200 ms, or 900 ms on average.

@@ -15,12 +15,11 @@ from sizes import sized
 
 from experiments.raft.raft import Raft
 from paxos_des import Node, Request, Scenario, simulate
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import ScenarioError
 from paxos_des.search.failures import fault_of
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.variation import Variation
-from paxos_des.testing import runs, scenarios
+from paxos_des.testing import UntestedWarning, runs, scenarios
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 

@@ -6,7 +6,7 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.idle_settings.impossible_faults import refuse_late_faults
 from paxos_des.errors import ScenarioError
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning")
+pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 CRASH = {"at": "1s", "crash": "node-0"}
 
 

@@ -7,7 +7,7 @@ import pytest
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import explore
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning")
+pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 
 
 class Base(Node):

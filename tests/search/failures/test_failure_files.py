@@ -20,7 +20,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.fixes.verdict import SIMILAR_EVENTS
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice, ChoiceKey
-from paxos_des.support.files import BYTES_MAX
+from paxos_des.support.file_formats import BYTES_MAX
 
 pytestmark = pytest.mark.usefixtures("paused_collector")
 

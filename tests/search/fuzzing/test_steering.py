@@ -9,7 +9,6 @@ from shell import in_process
 
 from paxos_des import Node, NotSimulatedError, Scenario, simulate
 from paxos_des.cluster.scheduled_run import run_scheduled
-from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import InputError
 from paxos_des.hosting.program import Program
 from paxos_des.search.exploring import explore
@@ -19,7 +18,7 @@ from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies.branching import Branching
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.pct import Pct
-from paxos_des.testing import assert_safe, runs
+from paxos_des.testing import UntestedWarning, assert_safe, runs
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 

@@ -19,7 +19,7 @@ from paxos_des.testing.examples import example_of
 
 pytestmark = [
     pytest.mark.usefixtures("restored_import_path", "no_fresh_process"),
-    pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning"),
+    pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
 ]
 BUG = BUGS["lease.TrustsTimer"]
 SENTENCE = "handle queued messages before overdue timers when it resumes"
