@@ -1,8 +1,9 @@
 """Finds the user's files that a protocol may import, and those that another module hides.
 
 Python has one module per name, so a second project's `import messages` gets the first project's.
-A file counts as used if its name is a word on a line with `import`. That may include too many
-files, which at worst causes a needless reload or refusal.
+A file counts as used if its name is a word on a line with `import`, or a string in a file that
+calls `import_module`. That may include too many files, which at worst causes a needless reload or
+refusal.
 """
 
 import re
@@ -75,6 +76,8 @@ def _words_in(file: Path) -> tuple[set[str], set[str]]:
     """Return the words in a file that may name a top-level module, and all its words."""
     text = re.sub(r"\\\r?\n", " ", bytes_in(file).decode(errors="replace"))
     tops = set(re.findall(r"(?<![\w.])\w+", " ".join(_IMPORT_LINE.findall(text))))
+    if "import_module" in text or "__import__" in text:
+        tops.update(re.findall(r"""["'](\w+)["'.]""", text))
     if not file.with_name("__init__.py").exists():
         tops.discard(file.stem)  # an adapter may import a library of its own name
     return tops, set(re.findall(r"\w+", text))

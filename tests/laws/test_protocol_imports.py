@@ -252,6 +252,21 @@ def test_two_packages_of_one_name_are_never_mixed(package):
         assert verdict("violated/kit/part.py") == "violated"
 
 
+def test_an_import_by_a_variable_never_gets_the_module_of_another_project():
+    for folder, code in CODES.items():
+        write(f"{folder}/cord.py", code)
+        write(
+            f"{folder}/front.py",
+            "import importlib\nNAME = 'cord'\n"
+            "class Front(importlib.import_module(NAME).Member): ...\n"
+            "import paxos_des",
+        )
+
+    assert verdict("ok/front.py") == "ok"
+    with pytest.raises(InputError, match="import cord gets"):
+        verdict("violated/front.py")
+
+
 def test_an_old_copy_of_a_package_does_not_take_its_name():
     for folder, expected in (("old/kit", "ok"), ("kit", "violated")):
         write(f"{folder}/__init__.py", CODES[expected])
