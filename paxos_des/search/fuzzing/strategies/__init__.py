@@ -14,7 +14,6 @@ weight in `mix.py`. Keep it only if the detection benchmark shows a gain.
 
 from collections.abc import Callable
 
-from paxos_des.cluster.scheduled_run import ScheduledRun as ScheduledRun  # likewise
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.scenario import Scenario
