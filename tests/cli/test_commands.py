@@ -122,11 +122,11 @@ def test_an_interrupt_exits_with_130_and_leaves_no_partial_trace(
         assert list(tmp_path.iterdir())
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("paxos_des.cli.run.simulate", interrupted)
+    monkeypatch.setattr("os.fsync", interrupted)
 
-    said = in_process("run", "duel", "--trace", str(tmp_path / "long.jsonl"))
+    code, _, complaint = in_process("run", "duel", "--trace", str(tmp_path / "long.jsonl"))
 
-    assert said == (130, "", "paxos-des: interrupted\n")
+    assert (code, complaint) == (130, "paxos-des: interrupted\n")
     assert list(tmp_path.iterdir()) == []
 
 

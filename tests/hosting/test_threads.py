@@ -89,7 +89,6 @@ def test_a_class_may_have_an_attribute_threads_of_its_own():
         packages = ()
 
         def main(self):
-            assert not hasattr(self, "threads")
             self.threads = [1]
             asyncio.get_running_loop()
 

@@ -59,12 +59,12 @@ def test_a_failure_is_printed_before_its_page_and_before_further_seeds(monkeypat
 
 def test_shrink_prints_its_result_before_it_writes_the_page(monkeypatch, tmp_path):
     at_pages = note_output_at(monkeypatch, page, "save_page")
-    (tmp_path / "small.html").write_text("the page of another failure")
+    in_process("show", "volatile-vote", "--html", str(tmp_path / "small.html"))
 
     in_process("shrink", "accept-below-promise", "--out", str(tmp_path / "small.json"))
 
     assert [SUMMARY in printed for printed in at_pages] == [True]
-    assert "another failure" not in (tmp_path / "small.html").read_text("utf-8")
+    assert "volatile-vote" not in (tmp_path / "small.html").read_text("utf-8")
 
 
 @pytest.fixture

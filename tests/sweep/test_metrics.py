@@ -128,7 +128,7 @@ def test_only_the_loss_of_the_leader_leaves_the_cluster_without_one() -> None:
         ("1us", 0, [2_999_999]),
         ("1s", 1_000_000, [2_000_000]),
         ("1s", 1_500_000, [1_500_000]),
-        ("3s", 0, []),
+        ("2999999us", 0, [1]),
     ],
 )
 def test_an_outage_counts_between_the_warm_up_and_the_end(at, warm_up_us, lengths_us):
