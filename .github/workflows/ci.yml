@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the tests run the code of earlier releases
+          fetch-depth: 0 # the detection benchmark checks out other commits
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
 
