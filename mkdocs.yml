@@ -38,6 +38,7 @@ nav:
       - Modify Paxos: variants.md
       - Write a protocol in SimPy: simpy.md
       - Fuzzing: fuzzing.md
+      - Write an adversary: adversary.md
       - Model checking: explore.md
       - Property-based testing with Hypothesis: hypothesis.md
       - Replay and shrink counterexamples: replaying.md

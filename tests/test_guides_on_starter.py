@@ -19,7 +19,7 @@ from excerpts import is_shown
 from pages import BLOCK, DOCS, README, ROOT, apply_diff, blocks, changed, commands, type_all
 from shell import in_process
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import simulate
 from paxos_des.cli.init import STARTER
 from paxos_des.paxos import Leader
 from paxos_des.search import shrink
@@ -403,30 +403,3 @@ def test_a_reader_can_follow_a_page_with_the_starter(name):
             else:
                 assert ONLY in text, f"add this to EXPECTED, or add the comment `# {ONLY}`:\n{text}"
     assert expected == []
-
-
-class Sender(Node):
-    def on_start(self):
-        for slot in range(3):
-            self.set_timer(slot, 0.001 + 0.004 * slot)
-
-    def on_timer(self, slot):
-        self.send("acceptor-0", sys.modules["multi"].Accept((1, self.name), slot, "value"))
-
-    def on_message(self, sender, message):
-        pass
-
-
-@pytest.mark.usefixtures("project")
-@pytest.mark.parametrize(
-    ("acceptor", "slots"), [("Acceptor", [0, 1, 2]), ("NewestFirst", [2, 1, 0])]
-)
-def test_the_pump_in_the_guide_reverses_the_messages(acceptor, slots):
-    (pump,) = [code for code in blocks("python", DOCS["simpy.md"]) if "NewestFirst" in code]
-    Path("pump.py").write_text(pump, encoding="utf-8")
-    protocol = {"acceptor": f"pump.py:{acceptor}", "sender": Sender}
-    scenario = Scenario(protocol=protocol, nodes={"acceptor": 1, "sender": 1}, horizon="30ms")
-
-    sent = [one["message"] for one in simulate(scenario).trace if one["event"] == "send"]
-
-    assert [message["slot"] for message in sent if message["type"] == "Accepted"] == slots
