@@ -18,6 +18,7 @@ from paxos_des.cluster.eventually_watch import EventuallyWatch
 from paxos_des.errors import InputError
 from paxos_des.names import invariant_name
 from paxos_des.node.runtime.declared_checks import (
+    ClassChecks,
     belongs_to_incarnation,
     declared_on_instance,
     is_same_function,
@@ -43,6 +44,7 @@ class InstanceChecks:
         self._model: Callable[..., Any] | None = None
         self._conditions: list[Callable[..., Any]] = []
         self._incarnations: dict[str, Runtime] = {}
+        self._of_classes = ClassChecks(cluster.protocol.classes, self._attributes)
         for kind in cluster.protocol.classes:
             for attribute in self._attributes:
                 refuse_hidden_checks(kind, attribute)
@@ -53,6 +55,7 @@ class InstanceChecks:
 
     def adopt(self, runtime: Runtime) -> None:
         """Start to evaluate the checks of a node that has just started."""
+        self._of_classes.refuse_changes()
         if runtime.name in self._incarnations:
             self._audit(self._incarnations[runtime.name])
         self._incarnations[runtime.name] = runtime
@@ -69,6 +72,7 @@ class InstanceChecks:
 
     def finish(self) -> None:
         """Refuse the checks that the nodes have set since they started."""
+        self._of_classes.refuse_changes()
         for runtime in self._incarnations.values():
             self._audit(runtime)
 
