@@ -148,6 +148,7 @@ def test_a_single_row_that_may_be_a_summary_needs_the_key(read):
         ("Results of test\nsent 100 packets\n", "line 1: .*`column`"),
         ("rtt_ms\nabout 12.5\n13\n", "line 2: "),
         ("delay\n-5\n3\n", "line 2: "),
+        ("delay (us);note\n10.000;a\n9.500;b\n", "line 2: .*may separate thousands"),
         ("seq,delay\n1,2\n2,-inf\n", "line 3: "),
     ],
 )

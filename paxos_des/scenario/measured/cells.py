@@ -210,11 +210,11 @@ def unit_in(heading: str) -> str:
 class TimeFormat:
     """How a file writes times. Its cells show the decimal mark, and may override the unit."""
 
-    def __init__(self, cells: Iterable[str], unit: str = "ms") -> None:
+    def __init__(self, cells: Iterable[str], unit: str = "ms", usual_mark: str = ".") -> None:
         clear = (cell for cell in cells if not _MAY_BE_THOUSANDS.match(cell))
         times = filter(None, (_TIME.fullmatch(fold_name(cell)) for cell in clear))
         self._marks = {time["mark"] for time in times} - {None}
-        self._unit = unit
+        self._unit, self._usual_mark = unit, usual_mark
 
     def time_us(self, cell: str, where: str) -> Fraction:
         time = _TIME.fullmatch(fold_name(cell))
@@ -233,7 +233,7 @@ class TimeFormat:
         return self._value(found, cell, where)
 
     def _value(self, time: re.Match[str], cell: str, where: str) -> Fraction:
-        if _MAY_BE_THOUSANDS.match(cell) and (self._marks or {"."}) != {time["mark"]}:
+        if _MAY_BE_THOUSANDS.match(cell) and (self._marks or {self._usual_mark}) != {time["mark"]}:
             whole, rest = time["whole"], time["decimals"]
             advice = (
                 f"'{time['mark']}' may separate thousands; write {whole}{rest} or {whole}.{rest}0"

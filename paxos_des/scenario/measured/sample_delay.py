@@ -35,7 +35,7 @@ def table_delay(table: SampleTable, text: str, *, is_link: bool) -> Empirical | 
         if column.kind != "percentile" and column.varies:
             _require_no_summary(table, column)
     weights = rule.weight_column(columns, taken, table.keys, table.where)
-    times = _Times(table, taken, cells.comments_in(text), is_link=is_link)
+    times = _Times(table, taken, text, is_link=is_link)
     errors = list(_SPREADSHEET_ERROR.finditer(text))
     if not weights:
         for column in () if table.keys.weights else rule.unexplained_columns(others):
@@ -96,7 +96,7 @@ class _Times:
     """The rows that have a time. If buckets have both bounds, the times are the upper ones."""
 
     def __init__(
-        self, table: SampleTable, taken: list[SampleColumn], comments: list[str], *, is_link: bool
+        self, table: SampleTable, taken: list[SampleColumn], text: str, *, is_link: bool
     ) -> None:
         _, header, body, self.keys, self.where = table
         self.table, self.column, self.is_bound = table, taken[-1], rule.are_bounds(taken)
@@ -115,9 +115,11 @@ class _Times:
             written.append(bounds)
             for cell in bounds:
                 first_rows.setdefault(cell, row)
-        headings = [one.heading for one in taken]
+        headings, comments = [one.heading for one in taken], cells.comments_in(text)
         unit, self.ways = self._unit_and_ways(first_rows, headings, comments, is_link=is_link)
-        form = TimeFormat(first_rows, unit)
+        # Where semicolons separate cells, a dot separates thousands: `10.000` us may be 10 ms.
+        may_group = ";" in text.rstrip().rpartition("\n")[2] and UNITS_US[unit] <= 1
+        form = TimeFormat(first_rows, unit, usual_mark="" if may_group else ".")
         us = {
             cell: form.time_us(cell, table.place(row)) / self.ways
             for cell, row in first_rows.items()
