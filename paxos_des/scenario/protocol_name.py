@@ -31,7 +31,7 @@ from paxos_des.scenario.own_protocol import (
     name_of,
     path_from_here,
 )
-from paxos_des.scenario.parse import WrittenAs, text
+from paxos_des.scenario.parse import WrittenAs, located, text
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, protocol_named
 from paxos_des.support.shell_words import quote_word, with_slashes
 
@@ -57,7 +57,9 @@ def _protocol_in_file(file: str, where: str) -> str:
     """Import a file, and return the name of its only class, its roles of Paxos or its groups."""
     classes = _node_classes(module_in_file(file))
     if not classes:
-        message = f"{where}: {file} has no subclass of paxos_des.Node"
+        message = located(
+            where, f"cannot find a protocol: {file} has no subclass of paxos_des.Node"
+        )
         raise ScenarioError(message)
     first, *others = classes
     if not others:
@@ -71,13 +73,18 @@ def _protocol_in_file(file: str, where: str) -> str:
         return _name_of_groups(groups, names)
     advice = f"name one, as in {file}:{first}"
     chosen = {_group_name(role): name for role, name in _roles_of(classes).items()}
+    for roles in filter(None, (_possible_roles(kind, is_object=False) for kind in names)):
+        if {*roles.values()} <= names.keys():  # a subclass keeps the group of its base
+            chosen = {group: names[kind].rpartition(":")[2] for group, kind in roles.items()}
     if variants := [kind for kind in names if _protocol_around(kind)]:
         advice = f"name one to replace its role, as in {names[variants[0]]}"
     elif len(listed := chosen if None in by_role else by_role) > 1:
         together = ",".join(f"{group}={file}:{name}" for group, name in listed.items())
         option = f"--protocol {quote_word(together)}"
         advice = f"for a group of nodes of each kind, use {option} (or {advice})"
-    message = f"{where}: {file} has the classes {', '.join(classes)}: {advice}"
+    message = located(
+        where, f"cannot choose: {file} has the classes {', '.join(classes)}: {advice}"
+    )
     raise ScenarioError(message)
 
 
@@ -150,13 +157,16 @@ def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:
     A test module has many unrelated classes, so its own are not counted. A script's or a notebook's
     count only if one other class gives the checks something to judge, and this one does not.
     """
+    paxos = protocol_named(DEFAULT_PROTOCOL)
     for base, module in _bases_of(kind):
-        classes = _original_classes(module)
+        is_beside = is_object and module.__name__ == kind.__module__
+        if is_beside and (_is_in_test(kind) or _has_outcome(kind)):
+            continue
+        found = _original_classes(module).items()
+        classes = {name: one for name, one in found if not paxos.role_of(one)}
         roles = {role: classes[one] for role, one in _roles_of(classes).items()}
-        if is_object and module.__name__ == kind.__module__:
-            is_helper = not _has_outcome(kind) and sum(map(_has_outcome, roles.values())) == 1
-            if _is_in_test(kind) or not is_helper:
-                continue
+        if is_beside and sum(map(_has_outcome, roles.values())) != 1:
+            continue
         extended = [one for one in roles.values() if issubclass(kind, one)]
         all_serve = all(map(_may_serve_alone, roles.values()))
         are_alternatives = all_serve and _SUPPORTING_ROLES.isdisjoint(roles)
@@ -293,7 +303,7 @@ def _roles_of(classes: dict[str, type[Node]]) -> dict[str, str]:
     """
     bases = {base for kind in classes.values() for base in kind.__mro__[1:]}
     words = {name: re.split("(?=[A-Z])", name) for name in classes if classes[name] not in bases}
-    in_all = set.intersection(*map(set, words.values()))
+    in_all = set.intersection(*map(set, words.values())) if words else set()
     shared = {word for word in in_all if re.fullmatch(_WORD, word)}
     roles = {}
     for name, parts in words.items():

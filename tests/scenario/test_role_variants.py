@@ -131,6 +131,20 @@ def test_a_helper_role_that_is_passed_from_a_script_never_runs_alone():
         Scenario(protocol=import_module(Path(file).stem).Mine)
 
 
+def test_the_refusal_of_a_file_suggests_the_group_of_the_extended_role():
+    file = write("Boss serves, Worker helps, Auditor helps, Mine(Worker) helps")
+
+    with pytest.raises(ScenarioError, match=f"^protocol: .*,worker={file}:Mine,"):
+        Scenario(protocol=file)
+
+
+def test_classes_that_a_function_makes_have_no_roles_beside_them():
+    source = "def make():\n class Base(Node): ...\n class Mine(Base): ...\n return Mine"
+    Path("makes_nodes.py").write_text(f"from paxos_des import Node\n{source}")
+
+    assert classes_of(Scenario(protocol=import_module("makes_nodes").make())) == "node=Mine"
+
+
 def test_a_dict_of_groups_says_which_role_a_subclass_replaces():
     original = Path(write("Boss serves, Worker helps, Auditor helps"))
     original.write_text(original.read_text() + "GROUPS = {'top': Boss, 'hand': Worker}")
@@ -142,7 +156,8 @@ def test_a_dict_of_groups_says_which_role_a_subclass_replaces():
 def test_the_group_node_runs_the_class_alone():
     file = write("Mine(Leader) helps", imports=write(PAXOS))
 
-    for protocol in (f"node={file}:Mine", {"node": import_module(Path(file).stem).Mine}):
+    names = (f"node={file}:Mine", f"node={Path(file).resolve()}:Mine")
+    for protocol in (*names, {"node": import_module(Path(file).stem).Mine}):
         assert classes_of(Scenario(protocol=protocol)) == "node=Mine"
 
 
