@@ -289,13 +289,13 @@ def choice_counter() -> Callable[[], int | None]:
     return count
 
 
-def skip_shrinking() -> None:
+def skip_phases(*skipped: str) -> None:
     """Keep Hypothesis from varying the failing example. The `shrink` of `per_test` still runs."""
     hypothesis = sys.modules["hypothesis"]
     with suppress(AttributeError):
-        runner, skipped = _execution()._runner, (hypothesis.Phase.shrink, hypothesis.Phase.explain)
+        runner = _execution()._runner
         if not runner.interesting_test_cases:  # an earlier failure may have other draws
-            phases = [phase for phase in runner.settings.phases if phase not in skipped]
+            phases = [phase for phase in runner.settings.phases if phase.name not in skipped]
             runner.settings = hypothesis.settings(runner.settings, phases=phases)
 
 
