@@ -42,6 +42,12 @@ def named_in(report):
     return {name for one in lists for name in one.split(", ")}
 
 
+def situation_rows(report):
+    """Leave out the settings that no search varies."""
+    settings = "clock drift", "overlapping requests", "other values"
+    return [one for one in report.not_tried if not one.startswith(settings)]
+
+
 @draws()
 def test_what_is_named_is_what_no_trace_has(number):
     scenario = draw_scenario(number)
@@ -100,11 +106,11 @@ def test_the_default_search_has_what_the_advice_promises(protocol):
     promised = [one for one in calm.not_tried if "without naming a scenario" in one]
 
     assert promised[0].startswith("restarts, pauses, partitions, lasting faults under a deadline")
-    assert fuzz(protocol=protocol, seeds=40).not_tried == []
+    assert situation_rows(fuzz(protocol=protocol, seeds=40)) == []
 
 
 def test_a_preset_is_named_only_if_it_has_all_that_is_missing():
-    [sentence] = fuzz("own", 20, protocol=Raft).not_tried
+    [sentence] = situation_rows(fuzz("own", 20, protocol=Raft))
 
     assert sentence.startswith("lasting faults under a deadline: ")
     assert sentence.endswith("or fuzz the preset lasting")

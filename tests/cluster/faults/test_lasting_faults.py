@@ -338,7 +338,10 @@ def test_correct_protocols_make_progress(protocol):
 
     assert (report.violated, report.unknown) == (0, 0)
     untried = [one.partition(":")[0] for one in report.not_tried]
-    assert untried == ["long faults", *["per-slot phase 1"] * (protocol == "multi-paxos")]
+    further = (
+        "per-slot phase 1" if protocol == "multi-paxos" else "overlapping requests from one client"
+    )
+    assert untried == ["long faults", further]
 
 
 @pytest.mark.sampled(every=2)
