@@ -337,11 +337,9 @@ def test_correct_protocols_make_progress(protocol):
     report = fuzz(LASTING.replace(protocol=protocol), seeds, strategy="random-delays")
 
     assert (report.violated, report.unknown) == (0, 0)
-    untried = [one.partition(":")[0] for one in report.not_tried]
-    further = (
-        "per-slot phase 1" if protocol == "multi-paxos" else "overlapping requests from one client"
-    )
-    assert untried == ["long faults", further]
+    settings = "clock drift", "overlapping requests", "other values"  # no search varies these
+    untried = [one.partition(":")[0] for one in report.not_tried if not one.startswith(settings)]
+    assert untried == ["long faults", *["per-slot phase 1"] * (protocol == "multi-paxos")]
 
 
 @pytest.mark.sampled(every=2)
