@@ -21,6 +21,7 @@ PARAMS = st.fixed_dictionaries({"window": SIZES, "batch": SIZES})
 KEYS = {"protocol": Windowed, "nodes": 1, "clients": 0, "nemesis": "none", "horizon": "10ms"}
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(
     "strategy",
@@ -32,18 +33,14 @@ KEYS = {"protocol": Windowed, "nodes": 1, "clients": 0, "nemesis": "none", "hori
     ids=["key", "flatmap", "map"],
 )
 def test_the_reported_example_has_the_smallest_values(strategy):
-    seen = []
-
     @settings(derandomize=True, database=None, report_multiple_bugs=False)
     @given(runs(strategy))
     def is_safe(run):
-        try:
-            assert_safe(run)
-        finally:
-            seen.append(dict(run.scenario.params))
+        assert_safe(run)
 
     with pytest.raises(AssertionError) as caught:
         is_safe()
 
-    assert seen[-1] == {"window": 7, "batch": 1}
-    assert "varied together" not in str(caught.value.__notes__)
+    shown = "".join(caught.value.__notes__)
+    assert "params={'batch': 1, 'window': 7}" in shown
+    assert "varied together" not in shown

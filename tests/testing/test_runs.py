@@ -49,7 +49,7 @@ def test_every_run_is_repeated_by_its_code(run: Run) -> None:
 def test_almost_every_example_has_a_seed_of_its_own(scenario, monkeypatch) -> None:
     found: list[int] = []
 
-    def example_of(_: Scenario, number: int, _checks: object) -> Example:
+    def example_of(_: Scenario, number: int, *_others: object) -> Example:
         found.append(number)
         return Example(DUEL, 0)
 
