@@ -6,6 +6,7 @@ spare name, where its classes still run and pickle.
 """
 
 import linecache
+import math
 import sys
 import sysconfig
 import threading
@@ -13,12 +14,13 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from importlib import import_module, invalidate_caches
+from importlib.machinery import ModuleSpec
 from importlib.util import cache_from_source, module_from_spec, spec_from_file_location
 from itertools import count
 from os.path import realpath
 from pathlib import Path
 from textwrap import shorten
-from types import FunctionType, ModuleType
+from types import ModuleType
 from typing import Any
 
 from paxos_des.errors import (
@@ -28,6 +30,7 @@ from paxos_des.errors import (
     printable,
     raise_if_from_outside,
 )
+from paxos_des.scenario.imported_code import definitions, is_edited
 from paxos_des.scenario.neighbours import CHOSEN, Hidden, hidden_files, used_files
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.project_layout import (
@@ -51,13 +54,21 @@ SOURCES: dict[Path, bytes] = {}
 """What those files, and the files that they use, contained when they were imported."""
 BORROWED: dict[ModuleType, list[str]] = {}
 """For a named file, the modules that it finds only in the directories of earlier protocols."""
-RETIRED: set[ModuleType] = set()
+RETIRED: dict[ModuleType, str] = {}
+"""The outdated modules, with the names that they had."""
+_SPECS: dict[Path, ModuleSpec | None] = {}
+"""The spec of each module when its source was noted. A reload replaces it."""
 _OURS: set[Path] = set()
 """The files that we have imported, rather than the user."""
-_BY_PATH: set[Path] = set()
-"""The top-level modules and packages that were named by a path."""
 _ADDED: dict[str, str] = {}
 """Our entries on `sys.path`. Their identity tells them from equal entries of the user."""
+_NEEDED = frozenset((
+    "argparse", "asyncio", "click", "cloudpickle", "concurrent", "filelock", "gettext", "glob",
+    "greenlet", "gzip", "hmac", "html", "hypothesis", "logging", "multiprocessing", "numpy",
+    "pprint", "queue", "rich", "secrets", "sqlite3", "ssl", "subprocess", "tracemalloc", "unittest",
+    "xml", "zoneinfo",
+))  # fmt: skip
+"""The libraries that we may import after a protocol. Its files must not take their names."""
 _TICK_S = 2
 """The coarsest resolution of file times."""
 _LOCK = threading.RLock()
@@ -102,12 +113,11 @@ def load_module(name: str) -> ModuleType:
 
 
 def source_of_module(name: str) -> Path | None:
-    """Return the file that a protocol's module name stands for. A file that was named by its path
-    does not take the name from one that the user could import.
+    """Return the file that a protocol's module name stands for in the current directory, whichever
+    file of another project has taken that name.
     """
     found = imported_file(name)
-    is_by_path = imported_file(name.partition(".")[0]) in _BY_PATH
-    if found is None or is_by_path or (name not in sys.modules and not is_installed(str(found))):
+    if found is None or not is_installed(str(found)):
         path = [*_users_path(), *map(str, project_folders(Path.cwd()))]
         found = imported_file(name, path) or found
     return found if found and found.suffix == ".py" else None
@@ -117,6 +127,9 @@ def _load(file: Path, root: Path, given: str, where: str) -> ModuleType:
     with _LOCK:  # another thread must not get half of it
         if (known := NAMED_FILES.get(file)) and sys.modules.get(known.__name__) is known:
             return known
+        for name in _NEEDED.intersection(used_files(file, root)):
+            with suppress(ImportError):
+                import_module(name)  # a neighbour of this name is then refused as hidden
         top = root / file.relative_to(root).parts[0]
         # The directory above a package that we are inside may be outside the project.
         above = [] if Path.cwd().is_relative_to(top) and package_files(file) else [root]
@@ -124,7 +137,7 @@ def _load(file: Path, root: Path, given: str, where: str) -> ModuleType:
         if where == "protocol":
             _require_protocol(given, file, root)
         try:
-            with _importing(given, where), _noting_sources(file, root):
+            with _noting_sources(file, root), _importing(given, where):
                 module = _import_in_package(file, root) if top != file else _import_script(file)
         finally:  # a hidden file may also be why the import has failed
             if hidden := next(filter(Hidden.matters, hidden_files(file, root)), None):
@@ -134,15 +147,15 @@ def _load(file: Path, root: Path, given: str, where: str) -> ModuleType:
         others = {*map(Path, {*sys.path} - {*_users_path()})} - {root, *folders}
         used = used_files(file, root).items()
         BORROWED[module] = [name for name, one in used if root_of(name, one) in others]
-        if given.endswith(".py"):
-            _BY_PATH.add(module_file(top) or file)
         return module
 
 
 def _require_protocol(name: str, file: Path, root: Path) -> None:
     """Refuse a file that defines no protocol, without running it: a data file may name any."""
     sources = [bytes_in(one) for one in (file, *used_files(file, root).values())]
-    if not any(b"paxos_des" in source.replace(b"\0", b"") for source in sources):  # even in UTF-16
+    if b"\0" in sources[0]:  # Python reads neither UTF-16 nor UTF-32
+        reject("protocol", name, "Python code without null bytes: save it as UTF-8")
+    if not any(b"paxos_des" in source for source in sources):
         advice = ": wrap your SimPy model in a Node (docs/simpy.md)"
         expected = f"a file that imports paxos_des{advice if b'simpy' in sources[0] else ''}"
         reject("protocol", name, expected)
@@ -241,7 +254,7 @@ def _extend_path(folders: list[Path]) -> None:
 def _noting_sources(file: Path, root: Path) -> Iterator[None]:
     """Let an import get the current content of its files, and remember that content."""
     files = {file, *(one.resolve() for one in used_files(file, root).values())}
-    _retire(set(filter(_was_written, files)), among=files - SOURCES.keys())
+    _retire(_outdated(files), among=files - SOURCES.keys())
     before = set(_loaded_files().values())
     for source in files - before:
         # Python takes bytecode for current if an edit has kept the file's size and second.
@@ -252,9 +265,26 @@ def _noting_sources(file: Path, root: Path) -> Iterator[None]:
     try:
         yield
     finally:
-        ours = files.union(_loaded_files().values()) - before
-        _OURS.update(ours)
-        SOURCES.update({one: bytes_in(one) for one in ours | (files - SOURCES.keys())})
+        specs = {one: module.__spec__ for module, one in _loaded_files().items()}
+        _OURS.update(ours := files.union(specs) - before)
+        for one in ours | (files - SOURCES.keys()):
+            SOURCES[one] = bytes_in(one)
+            _SPECS[one] = specs.get(one)
+
+
+def _outdated(files: set[Path]) -> set[Path]:
+    """Return the files whose modules are older than an edit, or than a module that they use."""
+    written = set(filter(_was_written, files))
+    modules = {file: module for module, file in _loaded_files().items() if file in files}
+    unknown = (written & modules.keys()) - SOURCES.keys()
+    outdated = {file for file in unknown if is_edited(modules[file], file)}
+    uses = {file: _used_by(module) for file, module in modules.items() if written}
+    order = list(uses)  # as their imports or reloads ended
+    for index, file in enumerate(order):
+        reloaded = (one for one in order[index + 1 :] if file not in uses[one])
+        if uses[file] & written and uses[file].intersection(reloaded):
+            outdated.add(file)
+    return outdated
 
 
 def edited_files() -> set[Path]:
@@ -264,9 +294,27 @@ def edited_files() -> set[Path]:
 def forget(edited: set[Path]) -> None:
     """Have all that we imported, and all that uses an edited file, imported again when needed."""
     with _LOCK:
-        _retire(edited | _OURS, among=SOURCES)
-        for table in (NAMED_FILES, SOURCES, _OURS):
-            table.clear()
+        loaded = _loaded_files()
+        noted = {one: _SPECS.get(file) for one, file in loaded.items() if file in SOURCES}
+        reloaded = {loaded[one] for one, spec in noted.items() if spec and spec is not one.__spec__}
+        _retire(edited | _OURS | _users_of_deleted(edited), among=SOURCES.keys() - reloaded)
+        kept = set(_loaded_files().values())
+        _retire({*loaded.values()} - kept, among=reloaded)
+        for file in SOURCES.keys() - (kept - reloaded):
+            del SOURCES[file]
+        NAMED_FILES.clear()
+        _OURS.clear()
+
+
+def _users_of_deleted(edited: set[Path]) -> set[Path]:
+    """Return the files that name a deleted neighbour, which `used_files` can no longer find."""
+    deleted = [file for file in edited if not file.exists()]
+    return {
+        file
+        for gone in deleted
+        for file, source in SOURCES.items()
+        if file.is_relative_to(gone.parent) and gone.stem.encode() in source
+    }
 
 
 def _written_s(file: Path) -> float:
@@ -274,7 +322,7 @@ def _written_s(file: Path) -> float:
     try:
         status = file.stat()
     except OSError:
-        return 0
+        return math.inf  # it was deleted
     return status.st_mtime if sys.platform == "win32" else status.st_ctime
 
 
@@ -285,13 +333,40 @@ def _was_written(file: Path) -> bool:
 def _retire(outdated: set[Path], among: Collection[Path]) -> None:
     """Retire the modules of some files, if they are outdated or use a file that is."""
     for module, file in _loaded_files().items():
-        if file not in among or not outdated:
-            continue
-        used = used_files(file, module_root(str(file), module.__package__)).values()
-        if file in outdated or any(one.resolve() in outdated for one in used):
+        if file in among and outdated and (file in outdated or _used_by(module) & outdated):
             linecache.cache.pop(str(module.__file__), None)
-            RETIRED.add(module)
+            RETIRED[module] = module.__name__
             rename_module(module, _spare_name(module.__name__))
+            if _Reloader not in sys.meta_path:
+                sys.meta_path.append(_Reloader)
+
+
+class _Reloader:
+    """Lets `importlib.reload` make a retired module the current one. No import ever uses it."""
+
+    @staticmethod
+    def find_spec(
+        _name: str,
+        path: object = None,  # noqa: ARG004 - the signature of a finder
+        target: ModuleType | None = None,
+    ) -> ModuleSpec | None:
+        if target is None or target not in RETIRED or not (file := file_of(target)):
+            return None
+        with _LOCK:
+            forget({file})
+            _retire({file}, among={file})
+            name = RETIRED.pop(target)
+            if name in sys.modules:  # another project has taken it
+                name = target.__name__
+            sys.modules[name] = target
+            bind_to_package(name)
+            return spec_from_file_location(name, file)
+
+
+def _used_by(module: ModuleType) -> set[Path]:
+    file = str(module.__file__)
+    used = used_files(Path(file).resolve(), module_root(file, module.__package__))
+    return {one.resolve() for one in used.values()}
 
 
 def _loaded_files() -> dict[ModuleType, Path]:
@@ -336,11 +411,8 @@ def rename_module(module: ModuleType, name: str) -> None:
         package, _, last = old.rpartition(".")
         if getattr(sys.modules.get(package), "__dict__", {}).get(last) is module:
             delattr(sys.modules[package], last)
-    values = list(vars(module).values())
-    for value in values:
-        if issubclass(type(value), type | FunctionType) and value.__module__ == module.__name__:
-            value.__module__ = name
-            values.extend(vars(value).values())  # nested classes
+    for value in definitions(module):
+        value.__module__ = name
     module.__name__, sys.modules[name] = name, module
     if module.__spec__ is not None:
         module.__spec__.name = name

@@ -1,6 +1,5 @@
 """Earlier calls, other threads and ended mocks do not change the result of a run."""
 
-import importlib
 import random
 import sys
 import time
@@ -12,7 +11,6 @@ import pytest
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import fuzz, replay_failure
-from paxos_des.support.diagnostic_kinds import InputWarning
 
 pytestmark = pytest.mark.interpreter
 CODE = """from paxos_des import Node
@@ -75,27 +73,27 @@ def test_a_replay_sees_the_fix(file):
     assert replay_failure("failure.json").verdict == "ok"
 
 
-def test_an_existing_scenario_and_a_running_simulation_keep_the_old_code(file):
+def test_a_running_simulation_keeps_the_old_code_and_the_next_one_gets_the_new(file):
     write(file, "ok")
-    scenario = Scenario(protocol=file.name)
-    write(file, "violated")
+    scenario, kinds = Scenario(protocol=file.name), []
 
-    with pytest.warns(InputWarning, match="create the scenario again"):
-        assert simulate(scenario).ok
-    with pytest.warns(InputWarning, match="after the running search"):
-        simulate(Scenario(requests=1), extend=lambda _: Scenario(protocol=file.name))
+    def edit(_):
+        write(file, "violated")
+        kinds.extend(Scenario(protocol=file.name).definition.classes)
+
+    old = scenario.definition.classes
+    assert simulate(scenario, extend=edit).ok
+    assert {*kinds} == {*old}
+    assert simulate(scenario).verdict == "violated"
 
 
-def test_an_edited_neighbour_gets_a_warning_until_it_is_reloaded(file):
+def test_an_edited_neighbour_is_imported_again(file):
     neighbour = file.with_stem(f"{file.stem}_values")
     neighbour.write_text("def value(node): return 1")
     file.write_text(f"import {neighbour.stem} as values\n" + CODE.format("values.value(self)"))
-    Scenario(protocol=file.name)
+    assert simulate(Scenario(protocol=file.name)).ok
     neighbour.write_text("def value(node): return node.name")
 
-    with pytest.warns(InputWarning, match=f"{neighbour.name} changed"):
-        Scenario(protocol=file.name)
-    importlib.reload(sys.modules[neighbour.stem])
     assert simulate(Scenario(protocol=file.name)).verdict == "violated"
 
 

@@ -240,7 +240,8 @@ def test_old_bytecode_of_a_helper_never_runs(folder, place, monkeypatch):
 
 @pytest.mark.parametrize("seed", range(sized(ci=4, full=100)))
 @pytest.mark.parametrize("way", ["solo.py", "solo:Member"])
-def test_after_edits_and_reloads_the_new_code_runs(way, seed):
+def test_after_edits_and_reloads_the_new_code_runs(way, seed, monkeypatch):
+    monkeypatch.setattr(sys, "dont_write_bytecode", False)
     random, expected = Random(f"{way}{seed}"), "ok"  # noqa: S311 - it is seeded
     chain = ["cord", "rear", "solo"]
     write("cord.py", IS_SAFE[expected])
@@ -286,15 +287,95 @@ def test_made_with_has_the_hash_of_the_code_in_memory():
 
 @pytest.mark.parametrize("position", [0, None])
 @pytest.mark.parametrize("passed", ["solo.Member", "'solo:Member'"])
-def test_a_test_that_gets_the_namesake_of_its_neighbour_is_refused(position, passed):
+def test_a_test_that_gets_the_namesake_of_its_neighbour_never_runs_it(position, passed):
     for name, code in CODES.items():
         write(f"{name}/solo.py", code)
         sys.path.insert(len(sys.path) if position is None else position, str(Path(name).resolve()))
         importlib.import_module("solo")
-    write("violated/test_it.py", f"import paxos_des, solo\npaxos_des.Scenario(protocol={passed})")
+    test = f"import paxos_des, solo\nscenario = paxos_des.Scenario(protocol={passed}, requests=1)"
+    write("violated/test_it.py", test)
 
-    with pytest.raises(InputError, match=r"import solo gets .*ok"):
-        runpy.run_path("violated/test_it.py")
+    if (position, passed) == (0, "'solo:Member'"):  # the name leads to the neighbour
+        assert simulate(runpy.run_path("violated/test_it.py")["scenario"]).verdict == "violated"
+    else:
+        with pytest.raises(InputError, match=r"import solo gets .*ok"):
+            runpy.run_path("violated/test_it.py")
+
+
+def import_cord(monkeypatch, *, has_bytecode=True, name="cord"):
+    """Save a correct protocol and its helper, and import the helper as the user."""
+    monkeypatch.setattr(sys, "dont_write_bytecode", not has_bytecode)
+    write(name.replace(".", "/") + ".py", IS_SAFE["ok"] + "\ndef is_safe(): return IS_SAFE")
+    write("solo.py", f"import {name} as cord" + CODE.format("cord.is_safe() or node.name"))
+    sys.path.insert(0, str(Path.cwd()))
+    return importlib.import_module(name)
+
+
+@pytest.mark.parametrize("has_bytecode", [False, True])
+@pytest.mark.parametrize("patch", [{"IS_SAFE": False}, {"is_safe": lambda: False}])
+def test_a_patch_of_a_helper_that_was_just_saved_is_never_lost(patch, has_bytecode, monkeypatch):
+    vars(import_cord(monkeypatch, has_bytecode=has_bytecode)).update(patch)
+
+    if "IS_SAFE" in patch and not has_bytecode:  # an edit would look the same
+        with pytest.raises(InputError, match=r"cord\.IS_SAFE differs"):
+            outcome("solo.py")
+    else:
+        assert outcome("solo.py") == ("violated", [])
+        write("solo.py", Path("solo.py").read_text() + "# edited")
+        assert outcome("solo.py") == ("violated", [])
+
+
+@pytest.mark.parametrize("name", ["cord", "kit.cord"])
+@pytest.mark.parametrize("names_first", [False, True])
+def test_a_reload_makes_the_users_module_the_current_one(name, names_first, monkeypatch):
+    write("kit/__init__.py")
+    cord = import_cord(monkeypatch, name=name)
+    for _ in range(2):
+        outcome("solo.py")
+        write(cord.__file__, Path(cord.__file__).read_text() + "\n")
+        if names_first:
+            assert outcome("solo.py") == ("ok", [])
+
+        assert importlib.reload(cord) is sys.modules[name] is cord
+        cord.IS_SAFE = False
+        assert outcome("solo.py") == ("violated", [])
+
+
+@pytest.mark.parametrize("is_imported", [False, True])
+def test_a_deleted_helper_is_missed(is_imported):
+    write("cord.py", IS_SAFE["ok"])
+    write("rear.py", "from cord import IS_SAFE")
+    write("solo.py", "from rear import IS_SAFE" + USES_CORD)
+    sys.path.insert(0, str(Path.cwd()))
+    if is_imported:
+        importlib.import_module("rear")
+    assert outcome("solo.py") == ("ok", [])
+    Path("cord.py").unlink()
+
+    with pytest.raises(InputError, match="No module named 'cord'"):
+        outcome("solo.py")
+
+
+@pytest.mark.parametrize("is_passed", [False, True])
+def test_a_module_name_means_the_project_in_the_current_directory(is_passed, monkeypatch):
+    for name, code in CODES.items():
+        write(f"{name}/solo.py", code)
+    monkeypatch.chdir("ok")
+    first = Scenario(protocol="solo:Member", requests=1)
+    if is_passed:
+        Scenario(protocol=first.definition.classes[0])
+    monkeypatch.chdir("../violated")
+
+    assert outcome("solo:Member") == ("violated", [])
+    assert simulate(first).verdict == "ok"
+
+
+@pytest.mark.parametrize(("name", "command"), [("secrets", "run"), ("queue", "fuzz")])
+def test_a_neighbour_cannot_replace_a_library_that_a_command_imports_later(name, command):
+    write(f"{name}.py", IS_SAFE["ok"])
+    write("solo.py", f"from {name} import IS_SAFE" + USES_CORD)
+
+    assert "rename your file" in python("-P", "-m", "paxos_des", command, "solo.py", code=2)[1]
 
 
 SLEEPER = '''

@@ -109,6 +109,17 @@ def test_a_scenario_file_cannot_import_a_module_that_lacks_its_class():
     assert "this" not in sys.modules
 
 
+@pytest.mark.parametrize("has_namesake", [False, True])
+def test_code_in_a_package_of_the_project_needs_trust_only_if_it_is_ambiguous(has_namesake):
+    Path("received/__init__.py").touch()
+    Path("received").rename(package := f"own_package_{has_namesake:d}")
+    if has_namesake:
+        Path("guest.py").write_text(GUEST)
+
+    assert in_process("replay", f"{package}/guest.json")[0] == (2 if has_namesake else 1)
+    assert MARK.exists() != has_namesake
+
+
 def test_a_test_does_not_trust_a_failure_in_another_folder():
     with pytest.raises(ValueError, match="trust=True"):
         assert_fixed("received/guest.json")
