@@ -210,7 +210,7 @@ def test_what_is_no_trace_is_refused(tmp_path: Path) -> None:
     for says, content in (
         (r"\x1b[31m", b""),  # what a terminal would obey is escaped
         ("got an empty file", b""),
-        ("expected a saved trace", bytes(range(256)) * 99),
+        ("expected text in UTF-8", bytes(range(256)) * 99),
         ("nested too deep", b"{" * 20_000_000),
     ):
         file.write_bytes(content)

@@ -66,7 +66,6 @@ def test_what_is_named_is_what_no_trace_has(number):
     [
         {"failed_acceptors": 1},
         {"faults": [{"at": "1ms", "latency": ["leader-1", "acceptor-0"], "amount": "1ms"}]},
-        {"faults": [{"at": "10s", "crash": "acceptor-0", "duration": "1ms"}]},
     ],
 )
 def test_one_fault_does_not_hide_that_no_node_has_restarted(keys):

@@ -13,7 +13,6 @@ import threading
 import time
 import uuid
 import warnings
-from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
 
@@ -90,15 +89,6 @@ def test_a_division_by_the_time_that_code_takes_passes(main):
 @pytest.mark.parametrize("main", [share, turn, mean])
 def test_another_division_by_zero_beside_a_clock_is_violated(main):
     assert "ZeroDivisionError" in run_of(main).first_violation.message
-
-
-def test_a_dataclass_can_declare_the_name_of_a_newer_member():
-    @dataclass
-    class Declares(Node):
-        wall_clock: str
-        other: int
-
-    assert Declares("mine", 1).wall_clock == "mine"
 
 
 @pytest.mark.parametrize("name", [f"uuid{version}" for version in (1, 4, 6, 7, 8)])

@@ -121,7 +121,9 @@ def test_a_sweep_gives_no_advice_about_counts_that_it_varies(tmp_path):
 
 @pytest.mark.parametrize("name", ["crashes", "small-log", "takeovers"])
 def test_the_operations_of_a_class_replace_those_of_a_preset(name):
-    assert simulate(name, protocol=GROUPS, seed=0, requests=6, stop_when="answered").verdict == "ok"
+    run = simulate(name, protocol=GROUPS, seed=0, requests=6, stop_when="answered")
+
+    assert (run.violations, run.stats.answered) == ((), 6)
 
 
 def workload(scenario):

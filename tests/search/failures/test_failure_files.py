@@ -237,7 +237,7 @@ CONTENTS = (
     (b'{"version": 1, "version": 2}', "the key 'version' occurs twice"),
     (b"[" * 100_000, "nested too deeply"),
     (b'{"a":' * 100_000, "nested too deeply"),
-    (b"\x80\x04\x95\x0b\x00\x00\x00\x00\x00\x00\x00\x8c\x05posix", "text in UTF-8"),
+    (b"\x80\x04\x95\x0b\x00\x00\x00\x00\x00\x00\x00\x8c\x05posix", "invalid JSON"),
 )
 
 

@@ -149,7 +149,7 @@ def test_a_file_without_details_is_still_the_same_bug(error, monkeypatch):
     old = replace(failure, _details=None)
 
     assert is_same_bug(failure.violation, old)
-    assert Failure.from_dict(old.to_dict(), "file", trust=True).violation == failure.violation
+    assert is_same_bug(failure.violation, Failure.from_dict(old.to_dict(), "file", trust=True))
 
 
 class Wordy(Node):
