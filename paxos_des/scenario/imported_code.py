@@ -1,10 +1,9 @@
 """Tells whether a file was edited after the user imported it, which Python does not record."""
 
-import ast
 import marshal
 import sys
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import redirect_stdout, suppress
 from importlib.util import cache_from_source
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
@@ -13,6 +12,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.project_layout import bytes_in
 
 _HEADER_BYTES = 16  # of a bytecode file; see PEP 552
+_RUNNING: set[ModuleType] = set()
 
 
 def is_edited(module: ModuleType, file: Path) -> bool:
@@ -20,7 +20,7 @@ def is_edited(module: ModuleType, file: Path) -> bool:
     has assigned to the module since then is no edit.
     """
     try:
-        code = compile(source := bytes_in(file), file, "exec", dont_inherit=True)
+        code = compile(bytes_in(file), file, "exec", dont_inherit=True)
     except (SyntaxError, ValueError):
         return True
     loaded = {one.__code__ for one in definitions(module) if isinstance(one, FunctionType)}
@@ -30,11 +30,10 @@ def is_edited(module: ModuleType, file: Path) -> bool:
         with suppress(OSError, EOFError, ValueError):
             cached = Path(cache_from_source(file)).read_bytes()[_HEADER_BYTES:]
             return bool(marshal.loads(cached) != code)  # noqa: S302 - Python would run it
-    for name, value in _constants(source).items():
-        if repr(vars(module).get(name)) != repr(value):
-            advice = "reload the module if you edited the file, or else pass the protocol's class"
-            message = f"protocol: {module.__name__}.{name} differs from {file}: {advice}"
-            raise ScenarioError(message)
+    if names := _changed_settings(module, code):  # without bytecode, a patch looks like an edit
+        advice = "reload the module if you edited the file, or else pass the protocol's class"
+        message = f"protocol: {module.__name__}.{names[0]} differs from {file}: {advice}"
+        raise ScenarioError(message)
     return False
 
 
@@ -55,13 +54,16 @@ def _nested(code: CodeType) -> Iterator[CodeType]:
             yield from (constant, *_nested(constant))
 
 
-def _constants(source: bytes) -> dict[str, object]:
-    constants: dict[str, object] = {}
-    for statement in ast.parse(source).body:
-        match statement:
-            case (
-                ast.Assign(targets=[ast.Name(id=name)], value=ast.Constant(value=value))
-                | ast.AnnAssign(target=ast.Name(id=name), value=ast.Constant(value=value))
-            ) if value is not None:
-                constants[name] = value
-    return constants
+def _changed_settings(module: ModuleType, code: CodeType) -> list[str]:
+    """Return the plain variables that have other values if a module's file is run again."""
+    if module in _RUNNING:  # the file names a protocol itself
+        return []
+    fresh = {key: vars(module).get(key) for key in ("__name__", "__file__", "__package__")}
+    _RUNNING.add(module)
+    try:
+        with suppress(Exception, SystemExit), redirect_stdout(None):
+            exec(code, fresh)  # noqa: S102 - the user has imported it
+    finally:
+        _RUNNING.remove(module)
+    plain = {name: one for name, one in fresh.items() if isinstance(one, int | float | str)}
+    return [name for name, one in plain.items() if repr(vars(module).get(name)) != repr(one)]
