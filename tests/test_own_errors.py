@@ -351,6 +351,6 @@ def test_a_module_of_the_user_may_have_the_name_of_one_of_python():
     names = {"__name__": "sched", "__file__": "sched.py"}
     exec("def on_start(self): len(5)", names)  # noqa: S102
 
-    run = simulate(GREETS.replace(protocol=type("Named", (Node,), {"on_start": names["on_start"]})))
+    run = simulate(Scenario(protocol=type("Named", (Node,), {"on_start": names["on_start"]})))
 
     assert (run.verdict, run.gap) == ("violated", None)

@@ -88,6 +88,12 @@ def program(seed, directory):
     return Scenario(protocol=f"{file}:Program", **keys)
 
 
+@pytest.fixture(autouse=True)
+def _no_larger_scope(monkeypatch):
+    """These tests compare outcomes, so skip the search that asks whether the scope is too small."""
+    monkeypatch.setattr("paxos_des.search.exploring.exhaustive_search.TRIAL_TICKS", -1)
+
+
 def outcomes(found):
     assert found.complete, found.reason
     return {tuple(one.get("node-0", {}).items()) for one in found.histories}

@@ -19,17 +19,20 @@ SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 
 
 def test_another_sweep_moves_the_table_with_its_figure(tmp_path):
-    tables = []
+    tables, figures = [], []
     for size in (1, 2, 3):
-        sweep({"acceptors": [size]}, SMALL, replications=1, out=tmp_path)
+        table = sweep({"acceptors": [size]}, SMALL, replications=1, out=tmp_path)
         assert not (tmp_path / "service.svg").exists()
-        (tmp_path / "service.svg").write_text(str(size))
+        figure, axes = new_figure()
+        plot_metric(table, axes, x="acceptors", y="availability")
+        save(figure, tmp_path / "service.svg")
+        figures.append((tmp_path / "service.svg").read_bytes())
         tables.append((tmp_path / "table.parquet").read_bytes())
     sweep({"acceptors": [3]}, SMALL, replications=1, out=tmp_path)  # the same one moves nothing
 
     folders = [*sorted(tmp_path.glob("earlier/*")), tmp_path]
     assert [(one / "table.parquet").read_bytes() for one in folders] == tables
-    assert [(one / "service.svg").read_text() for one in folders] == ["1", "2", "3"]
+    assert [(one / "service.svg").read_bytes() for one in folders] == figures
 
 
 def test_the_numbers_of_a_release_are_kept_but_not_used_again(tmp_path):
