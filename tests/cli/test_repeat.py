@@ -327,7 +327,7 @@ def test_a_sweep_names_the_command_of_its_first_violated_run(is_too_long, monkey
 @pytest.mark.unbudgeted("main use")
 @pytest.mark.parametrize(
     ("out", "protocol"),
-    [("below/deep", "counter.py"), ("../beside", "project/counter.py"), ("twin", None)],
+    [("below/deep", "counter.py"), ("../beside", "counter.py"), ("twin", None)],
 )
 def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol):
     in_process("fuzz", *OWN, "--seeds", "0:99", *ONE, "--out", "found")
@@ -341,11 +341,12 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
     assert named == f"{protocol or Path('counter.py').resolve()}:Counter"
     assert "protocol" not in Failure.load(Path(out, "small.json"), trust=True).scenario_changes
     assert_repeats(command_after("unshrunk", printed), first_found(), in_a_shell)
-    assert in_a_shell("paxos-des replay small.json --trust", out)[0] == 1
-    tested = in_a_shell("pytest -p no:cacheprovider test_small.py", out)[1]
+    folder, path = (".", out) if out.startswith("..") else (out, ".")  # paths start at the project
+    assert in_a_shell(f"paxos-des replay {path}/small.json --trust", folder)[0] == 1
+    tested = in_a_shell(f"pytest -p no:cacheprovider {path}/test_small.py", folder)[1]
     assert f"{first_found().check} is again violated" in tested
     assert_repeats(
-        command_after("E +unshrunk", tested), first_found(), lambda it: in_a_shell(it, out)
+        command_after("E +unshrunk", tested), first_found(), lambda it: in_a_shell(it, folder)
     )
 
 

@@ -120,9 +120,11 @@ def test_the_run_of_each_strategy_is_saved(strategy):
 def test_the_commands_for_a_saved_run_open_it_wherever_it_is(choices, file):
     ran = Command(("run", *OWN, *choices, "--save", file))
     assert ran.code == 1
+    folder = Path() if file.startswith("..") else Path(file).parent  # paths start at the project
+    name = str(Path(file).relative_to(folder))
     elsewhere = subprocess.run(
-        [sys.executable, "-m", "paxos_des", "replay", "bug.json", "--trust", "--json"],
-        cwd=Path(file).parent, capture_output=True, check=False,
+        [sys.executable, "-m", "paxos_des", "replay", name, "--trust", "--json"],
+        cwd=folder, capture_output=True, check=False,
     )  # fmt: skip
 
     assert [json.loads(elsewhere.stdout)["digest"]] == ran.rows("digest")

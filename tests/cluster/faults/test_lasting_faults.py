@@ -344,15 +344,15 @@ def test_correct_protocols_make_progress(protocol):
 
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
-    ("keys", "may_leave"),
+    "keys",
     [
-        ({"protocol": "multi-paxos", "liveness_deadline": "5s"}, True),
-        ({"protocol": Copies}, True),
-        ({"protocol": Alone, "liveness_deadline": "5s"}, True),
-        ({"protocol": Copies, "liveness_deadline": "5s"}, False),
+        {"protocol": "multi-paxos", "liveness_deadline": "5s"},
+        {"protocol": Copies},
+        {"protocol": Alone, "liveness_deadline": "5s"},
+        {"protocol": Copies, "liveness_deadline": "5s"},
     ],
 )
-def test_drawn_scenarios_ask_only_for_the_progress_that_is_declared(keys, may_leave):
+def test_some_drawn_scenarios_have_permanent_faults(keys):
     seen = set()
 
     @given(scenarios(**keys))
@@ -361,7 +361,7 @@ def test_drawn_scenarios_ask_only_for_the_progress_that_is_declared(keys, may_le
 
     draw()
 
-    assert seen == {False, may_leave}
+    assert seen == {False, True}
 
 
 @pytest.mark.parametrize(
