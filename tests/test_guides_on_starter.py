@@ -33,6 +33,7 @@ pytestmark = [
 
 ONLY = "built-in Paxos only"
 OTHER_PROTOCOLS = (
+    "adversary",
     "fuzzing",
     "histories",
     "libraries",
