@@ -31,7 +31,7 @@ from paxos_des.errors import (
     raise_if_from_outside,
 )
 from paxos_des.scenario.imported_code import definitions, is_edited
-from paxos_des.scenario.neighbours import CHOSEN, Hidden, hidden_files, used_files
+from paxos_des.scenario.neighbours import CHOSEN, Hidden, files_in_use, hidden_files, used_files
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.project_layout import (
     bytes_in,
@@ -145,7 +145,7 @@ def _load(file: Path, root: Path, given: str, where: str) -> ModuleType:
                 raise ScenarioError(message)
         NAMED_FILES[file] = module
         others = {*map(Path, {*sys.path} - {*_users_path()})} - {root, *folders}
-        used = used_files(file, root).items()
+        used = files_in_use(file, root).items()
         BORROWED[module] = [name for name, one in used if root_of(name, one) in others]
         return module
 

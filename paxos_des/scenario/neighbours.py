@@ -66,6 +66,14 @@ def used_files(file: Path, root: Path) -> dict[str, Path]:
     return used
 
 
+def files_in_use(file: Path, root: Path) -> dict[str, Path]:
+    """Return the `used_files`, except those that are named only by files that were not imported."""
+    used = used_files(file, root)
+    imported = [file, *(one for name, one in used.items() if name in sys.modules)]
+    tops = {word for one in imported for word in _words_in(one)[0]}
+    return {name: one for name, one in used.items() if name.partition(".")[0] in tops}
+
+
 def _modules_in(folder: Path, package: str = "") -> list[tuple[str, Path]]:
     """Return the name and the path, without a suffix, of all that may be a module in a folder."""
     stems = {path.name.removesuffix(".py") for path in folder.glob("*")} - {"paxos_des", "__init__"}

@@ -27,7 +27,7 @@ STARTS = {
 }
 """For each command, arguments with which it works."""
 NAMES_NO_PATH = {"N", "A", "A:B", "S", "K", "MIB", "NAME", "NODES", "MODULE", "ADDRESS", "TIME"}
-NAMES_NO_PATH |= {"KIND", "VALUE", "KEY=VALUE", "KEY=VALUES"}
+NAMES_NO_PATH |= {"KIND", "FILE:NAME", "VALUE", "KEY=VALUE", "KEY=VALUES"}
 PRINTED = {"--trace", "--html", "--svg", "--csv"}
 
 
