@@ -64,9 +64,6 @@ def at_shares(delay, *shares):
         "delay,count\nus,\n1000,90\n5000,6\n20000,4\n",
         "Measured in Oslo\ncount;rtt\n-;[ms]\n90;2\n6;10\n4;40\n",
         "Count;Time (s)\n4;0,02\n6;0,005\n0;0,002\n90;0,001\n",
-        "Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n",
-        "host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n",
-        "delay,freq\n5,6\n1,90\n20,4\n",
     ],
 )
 def test_each_time_counts_as_often_as_its_row_says(read, text):
@@ -76,11 +73,14 @@ def test_each_time_counts_as_often_as_its_row_says(read, text):
 @pytest.mark.parametrize(
     ("text", "weights"),
     [
+        ("Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n", "Count"),
         ("ms\tn\n1\t90\n5\t6\n20\t4\n", "n"),
+        ("host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n", "count"),
+        ("delay,freq\n5,6\n1,90\n20,4\n", "freq"),
         ("delay,Anzahl\n5,6\n1,90\n20,4\n", "Anzahl"),
     ],
 )
-def test_counts_with_an_unclear_heading_need_the_key(read, text, weights):
+def test_counts_with_an_unclear_heading_or_out_of_order_need_the_key(read, text, weights):
     with pytest.raises(ScenarioError, match=f"'{weights}'.*`weights`"):
         read(text)
 
@@ -317,7 +317,7 @@ def test_rows_of_single_times_are_equally_likely(read, text):
         ("count,delay\n1,1\n2,2\n3,3\n", "'count'.*`weights`"),
         ("delay,Anzahl\n1,90\n2,6\n3,4\n", "'Anzahl'.*`weights`"),
         ("delay,requests\n1,90\n2,6\n3,4\n", "'requests'.*`weights`"),
-        ("delay_ms,num\n1,90\n2,6\n3,4\n", "'num'.*`weights`"),
+        ("delay_ms,size\n1,90\n2,6\n3,4\n", "'size'.*`weights`"),
         ("delay,percent\n1,60\n2,20\n3,5\n", "'percent'.*`weights`"),
         (",delay\n0.5,1\n0.9,2\n0.99,3\n", "column 1.*`weights`"),
         ("delay_ms,size\n<1,3\n<2,1\n<3,2\n", "line 2: .*'delay_ms'.*'<1'"),

@@ -91,7 +91,7 @@ def test_what_is_given_is_not_guessed_and_gets_no_warning(read, text, keys, dela
 @pytest.mark.parametrize(
     ("text", "keys", "says"),
     [
-        ("delay,num\n1,3\n5,1\n", {"column": "delay"}, "'num'.*`weights`"),
+        ("delay,size\n1,3\n5,1\n", {"column": "delay"}, "'size'.*`weights`"),
         ("rtt_avg,rtt\n2,3\n10,1\n", {"weights": "none"}, "'rtt'.*`column`"),
         ("1,0\n5,0\n", {"column": 1}, "`weights`"),
         ("0\n1.0\n5.0\n", {}, "`column`"),

@@ -59,7 +59,7 @@ def table(heading, cells, *, times=TIMES, is_sorted=False):
         ("freq", [2412, 5180, 5180] * 4),
         ("frequency", [2.4, 5.2, 5.2] * 4),
         ("percent", [40, 35, 70] * 4),
-        ("num", [1] * 6 + [2] * 6),
+        ("run", [1] * 6 + [2] * 6),
     ],
 )
 def test_a_column_of_a_log_that_may_hold_weights_needs_the_key(read, heading, cells, is_sorted):
@@ -92,16 +92,9 @@ def test_the_order_of_its_numbers_never_changes_what_a_column_means(read, headin
 def test_two_histograms_in_one_file_add_up(read):
     text = table("count", [9, 30, 14, 2, 5] * 2, times=[1, 2, 3, 4, 5] * 2)
 
-    assert read(text) == read(table("count", [18, 60, 28, 4, 10], times=[1, 2, 3, 4, 5]))
-
-
-@pytest.mark.parametrize("heading", ["count", "weight", "frequency"])
-def test_counts_are_read_by_their_heading_in_any_order_of_the_rows(read, heading):
-    delay = Empirical((4_000,) * 9 + (10_000,) * 2 + (50_000,) * 3)
-    for rows in permutations([(4, 9), (10, 2), (50, 3)]):
-        times, counts = zip(*rows, strict=True)
-
-        assert read(table(heading, counts, times=times)) == (delay, [])
+    assert read(text, weights="count") == read(
+        table("count", [18, 60, 28, 4, 10], times=[1, 2, 3, 4, 5])
+    )
 
 
 @pytest.mark.parametrize("is_sorted", [False, True])
@@ -110,9 +103,6 @@ def test_counts_are_read_by_their_heading_in_any_order_of_the_rows(read, heading
     [
         ("", range(12)),
         ("icmp_seq", WITH_GAP),
-        ("run", [1] * 6 + [2] * 6),
-        ("Sample No.", WITH_GAP),
-        ("payload_size", [64, 512] * 6),
         ("samples", [10] * 12),
         ("hops", [7, 9, 8] * 4),
         ("jitter", [0.4, 0.1, 0.3] * 4),
@@ -204,12 +194,12 @@ def test_the_reference_prints_the_headings_of_the_rule():
 def test_the_wording_of_the_messages(read, snapshot):
     reply = "64 bytes from 192.0.2.7: icmp_seq=1 ttl=5 time=3 ms\n"
     inputs = [
-        ("delay_ms,num\n1,90\n5,6\n", {}),
+        ("delay_ms,size\n1,90\n5,6\n", {}),
         ("delay,n,load\n1,90,0.5\n5,6,0.7\n", {}),
         ("delay,count\n1,600\n2,900\n", {}),
         ("delay,count,weight\n1,9,2\n5,1,7\n", {}),
         ("bucket_ms,count\n1,90\n5,6\n", {}),
-        ("delay,num\n1-2,90\n2-3,6\n", {}),
+        ("delay,size\n1-2,90\n2-3,6\n", {}),
         ("le,count\n1,90\n2,96\n", {}),
         ("le_ms,count\n1,90\n2,96\n+Inf,100\n", {}),
         ("upper_ms,percent\n1,60\n5,20\n", {}),

@@ -39,11 +39,6 @@ SOME_BOUND = re.compile(
     r"|[>\u2265]"
 )
 MIDDLE = re.compile(r"\b(mid|middle|midpoint|center|centre)\b")
-_OF_SAMPLE = re.compile(
-    r"(run|trial|attempt|iteration|round|probe|sample|packet|row)( no| number)?|i"
-    r"|((payload|packet|message|block) )?size"
-)
-"""A whole heading that numbers or describes single samples."""
 _FIRST_OF_PAIR = re.compile(r"\b(lower|low|lo|from|start|begin|left|min|ge|gt)\b")
 _SECOND_OF_PAIR = re.compile(r"\b(upper|high|hi|to|end|stop|right|max|le|lt)\b")
 _LATENCY = re.compile(r"rtt|round.?trip|latency|delay")
@@ -173,7 +168,6 @@ def unexplained_columns(others: list[SampleColumn]) -> list[SampleColumn]:
     """Return the columns of numbers that could be weights under a heading that is not listed."""
     if any(OF_LOG.search(one.words) and one.varies for one in others):
         return []
-    others = [one for one in others if not _OF_SAMPLE.fullmatch(one.words)]
     unknown = (one for one in others if not (says_time(one.heading) or _is_aside(one)))
     return [one for one in unknown if one.varies and one.has_numbers]
 

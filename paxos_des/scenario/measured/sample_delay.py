@@ -258,7 +258,10 @@ class _Times:
         if counts[1:] and may_be_totals and rises and by_time == sorted(counts):
             advice = f'set `weights` to "{name}", "cumulative {name}" or "none"'
             parse.reject(self.where, name, f"counts that cannot be cumulative: {advice}")
-        if column.varies and not self.is_bound and _look_like_labels(column, counts):
+        # pandas' `value_counts` orders the rows by their counts.
+        is_ranked = self.are_distinct and name == "count" and counts == sorted(counts, reverse=True)
+        is_histogram = (self.are_in_order or is_ranked) and not _look_like_labels(column, counts)
+        if column.varies and not (self.is_bound or is_histogram):
             rule.reject_weights(column, header, self.where)
 
 
