@@ -71,6 +71,7 @@ def files_in_use(file: Path, root: Path) -> dict[str, Path]:
     used = used_files(file, root)
     imported = [file, *(one for name, one in used.items() if name in sys.modules)]
     tops = {word for one in imported for word in _words_in(one)[0]}
+    tops.update(file.relative_to(root).parent.parts[:1])  # its own package
     return {name: one for name, one in used.items() if name.partition(".")[0] in tops}
 
 
