@@ -59,7 +59,7 @@ def with_diagrams(markdown: str) -> str:
         _, run = primer_runs()[found[1]]
         text = mermaid_of(run.trace, None, view_of(run.scenario).wording)
         text = re.sub(r"( in)? slot 0| after 1 ms", "", text)  # the same for all messages
-        if found[1] == "ignored-vote":  # up to the second request, it repeats "two-leaders"
+        if found[1] != "one-leader":  # up to the second request, it repeats that run
             text = text[: text.index("    Note")] + text[text.index("    n1->>n3: Request") :]
         return f"<!-- run: {found[1]} -->\n```mermaid\n{text}```"
 

@@ -75,7 +75,7 @@ def type_all(text: str, folder: Path) -> list[Done]:
     """Type the commands of a page into one shell, as a reader does after `make demo`."""
     if not (folder / ".venv").exists():
         (folder / ".venv").symlink_to(sys.prefix)
-    typed = [command for command in commands(text) if not command.startswith("make ")]
+    typed = [one for one in commands(text) if not one.startswith(("make ", "pip install "))]
     if "source .venv/bin/activate" not in typed:
         typed.insert(0, "source .venv/bin/activate")
     ran = subprocess.run(
