@@ -150,7 +150,7 @@ class LogGaps(MessageDirector):
         self._cut = [(node, target) for target in step.targets if target != node]
         for link in self._cut:
             self._cluster.network.set_faults(*link, lost_types=(kind.__name__,))
-            self._fates[self._cluster.trace.events, link[1]] = {"drop": True}
+            self._gate.fates[self._cluster.trace.events, link[1]] = {"drop": True}
         trigger = Trigger(node=node, sends=kind.__name__, nth=self._sends[node, kind])
         ends = node, f"{group_of(step.targets[0])}-*"
         loss = Fault(0, "filter", ends, duration_us=1, types=trigger.types, on=trigger)

@@ -14,17 +14,17 @@ Answers that arrive during the crash are held, and copies are kept of the others
 
 from collections import Counter, defaultdict
 from collections.abc import Container
-from functools import partial
 from typing import NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.director import BEGINS_AFTER_US, StepPlan
-from paxos_des.cluster.faults.steps import SendStep, watch_steps
+from paxos_des.cluster.faults.steps import SendStep
+from paxos_des.cluster.message_fates import Kept
 from paxos_des.names import NodeId
 from paxos_des.node.values.equality import value_key
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.fuzzing.strategies.shifting_quorums import ROUND_TRIP_DELAYS
-from paxos_des.search.fuzzing.strategies.stale_copies import Link, OldMessage, OldMessages
+from paxos_des.search.fuzzing.strategies.stale_copies import Link, OldMessages
 from paxos_des.sim.choices import Random
 from paxos_des.sim.delays import median_us
 from paxos_des.sim.events import CompleteEvent, LearnEvent, SendEvent
@@ -46,7 +46,7 @@ class _Question(NamedTuple):
     key: bytes
     life: int
     place: int  # among the different questions of that life
-    answers: list[OldMessage]
+    answers: list[Kept]
 
 
 def may_restart(fault_kinds: Container[str]) -> bool:
@@ -63,8 +63,6 @@ class OldAnswers(OldMessages):
     """Replaces the rules of a plan with these acts, and adds to the `types` of `draw_question`.
     Without an `aim`, it takes the first question.
     """
-
-    _holds_requests = True
 
     def __init__(
         self,
@@ -83,12 +81,12 @@ class OldAnswers(OldMessages):
         self._answered: dict[int, _Question] = {}  # by the index of an answer
         self._unanswered_on: dict[Link, _Question] = {}
         self._arrived: dict[tuple[NodeId, int], SendEvent] = {}  # by the `id` of the message
+        self._missed: list[Kept] = []  # by the node that has crashed last
         self._lives = Counter[NodeId]()
         self._slots: set[object] = set()
         self._asker: NodeId | None = None
         self._hidden: list[NodeId] = []
         self._act, self._turn, self._moments_left = OVER, 0, 0
-        watch_steps((cluster.machines[name] for name in self._roles.clients), self._record)
         cluster.trace.observe(LearnEvent, self._on_learn)
         cluster.trace.observe(CompleteEvent, self._on_reply)
         cluster.env.call_at(plan.from_us, self._next_act, 0)
@@ -115,7 +113,7 @@ class OldAnswers(OldMessages):
 
     def _crash(self, node: NodeId, end_us: int) -> int:
         """Begin the second act, and return when it ends at the latest."""
-        now_us, self._hidden, self._old[node] = self._env.now, [], []
+        now_us, self._hidden, self._missed = self._env.now, [], []
         self._add(Fault(0, "crash", (node,)), now_us + BEGINS_AFTER_US, end_us - now_us)
         self._count_fault(now_us, 1)
         self._lives[node] += 1
@@ -129,14 +127,14 @@ class OldAnswers(OldMessages):
             self._env.call_at(at_us, self._end, number)
         has_answers = any(one.answers for one in self._questions[node, self._aim or ""])
         self._is_cut_off = has_answers and self._heard is not None
-        for old in self._old[node][: self._heard or 0]:
-            self._env.call_at(at_us + 1, partial(self._deliver_old, old), node)
+        for old in self._missed[: self._heard or 0]:
+            self._env.call_at(at_us + 1, self._deliver_old, old)
 
     def _hide_minority(self) -> None:
         """Hide nodes of each group, preferably not the same ones as before."""
         before, self._hidden = self._hidden, []
         for group in self._cluster.scenario.groups.values():
-            others = [one for one in group if one in self._old and one != self._asker]
+            others = [one for one in group if one in self._roles.servers and one != self._asker]
             others = sorted(self._random.shuffled(others), key=before.__contains__)
             self._hidden += others[: (len(group) - 1) // 2]
 
@@ -180,13 +178,13 @@ class OldAnswers(OldMessages):
         current = [one for one in asked if one.life == life]
         if repeated := next((one for one in current if one.key == key), None):
             return repeated
-        earlier = [one for one in asked if one.life < life and self._may_arrive(one, node)]
+        earlier = [one for one in asked if one.life < life and self._may_arrive(one)]
         asked.append(_Question(key, life, len(current), []))
         matches = [one for one in earlier if one.key == key]
         if matches := matches or [one for one in earlier if one.place == len(current)]:
             answers = self._random.choice(matches).answers
             while answers:
-                self._deliver_old(answers.pop(0), node)
+                self._deliver_old(answers.pop(0))
         is_aimed = subject == self._aim
         if (
             self._act == ASKS_AGAIN
@@ -203,29 +201,32 @@ class OldAnswers(OldMessages):
                 self._on_moment()
         return asked[-1]
 
-    def _may_arrive(self, question: _Question, node: NodeId) -> bool:
-        sent, now_us = (old.envelope for old in question.answers), self._env.now
-        return any(now_us - one.time_us <= self._delays_us((one.node, node))[-1] for one in sent)
+    def _may_arrive(self, question: _Question) -> bool:
+        return any(self._env.now <= old.last_us for old in question.answers)
 
     def _is_stopped(self, envelope: SendEvent, receiver: NodeId) -> bool:
         sender = envelope.node
         if sender == receiver:
             return False
-        if sender not in self._old:
+        if sender not in self._roles.servers:
             return self._act == ASKS_AGAIN and receiver != self._asker
         if self._act == IS_DOWN:
             return receiver == self._asker
         hidden = [self._asker] if self._act == ASKS_AGAIN and self._is_cut_off else self._hidden
         return (sender in hidden) != (receiver in hidden)
 
-    def _keep(self, envelope: SendEvent, receiver: NodeId, *, is_copy: bool) -> None:
-        if question := self._answered.get(envelope.index):
-            question.answers.append(OldMessage(envelope, is_copy, self._left))
-        elif self._act == IS_DOWN and not is_copy:
-            self._old[receiver].append(OldMessage(envelope, is_copy, self._left))
-
-    def _deliver(self, envelope: SendEvent, receiver: NodeId) -> None:
-        self._arrived[receiver, id(envelope.message)] = envelope
-        if question := self._asked.get(envelope.index):
-            self._unanswered_on[envelope.node, receiver] = question
-        super()._deliver(envelope, receiver)
+    def _admits(self, envelope: SendEvent, receiver: NodeId) -> bool:
+        if receiver not in self._roles.servers:
+            return True
+        is_stopped = self._is_stopped(envelope, receiver)
+        if is_stopped or self._copied:
+            old = self._gate.keep(envelope, receiver, "lost" if is_stopped else "copy")
+            if question := self._answered.get(envelope.index):
+                question.answers.append(old)
+            elif self._act == IS_DOWN and is_stopped:
+                self._missed.append(old)
+        if not is_stopped:
+            self._arrived[receiver, id(envelope.message)] = envelope
+            if question := self._asked.get(envelope.index):
+                self._unanswered_on[envelope.node, receiver] = question
+        return not is_stopped
