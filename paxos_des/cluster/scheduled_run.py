@@ -201,8 +201,7 @@ def run_scheduled(
     signature.observe(simulation.cluster)
     situations = Situations(simulation.cluster)
     if extend is not None:
-        with simulation.cluster.env.extending():
-            extend(simulation.cluster)
+        simulation.cluster.extend_with(extend)
     with simulation:
         simulation.run()
     suite = simulation.suite

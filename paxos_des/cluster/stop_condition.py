@@ -44,7 +44,7 @@ class StopCondition:
         self._unanswered = scenario.total_requests
         self._awaits_answers = scenario.stop_when != "horizon"
         self._may_end = scenario.nemesis is None
-        self._last_fault_us = _last_fault_us(scenario)
+        self._last_fault_us = 0
         has_work = self._unanswered or self._settle_us or scenario.nemesis is not None
         self._is_idle = not has_work and bool(scenario.definition.kinds)
         self._lacks: LearningProgress | None = None
@@ -61,6 +61,10 @@ class StopCondition:
                 self._unanswered, self._awaits_answers = 0, False
         if self._awaits_answers:
             trace.observe(CompleteEvent, self._on_complete)
+
+    def await_faults(self, scenario: Scenario) -> None:
+        """Do not end the run before the last timed fault of a scenario with its final times."""
+        self._last_fault_us = _last_fault_us(scenario)
 
     def ignore_leader(self, name: NodeId) -> None:
         self._excused.add(name)

@@ -5,6 +5,11 @@ from typing import Any
 
 from paxos_des.migrations.first_failures import translate_failure
 from paxos_des.migrations.first_scenarios import is_old_scenario
+from paxos_des.migrations.rule_versions import rules_of
+
+_LAST_WITH_EARLY_RETRIES = 5
+_EARLY_RETRIES = {"early_retries": "on", "request_timeout": "2s", "client_retries": "on"}
+"""With these defaults, a custom protocol's sticky client retried its first requests early."""
 
 
 def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any]:
@@ -12,6 +17,15 @@ def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any
     if is_old_scenario(document["scenario"]):
         document = translate_failure(document, where)
     return {key: value for key, value in document.items() if key != "core"}
+
+
+def rules_of_failure(keys: Mapping[str, Any], version: object) -> int:
+    """Return the version of the rules that made a failure. Early retries count as an old rule."""
+    is_old = isinstance(version, int) and version <= _LAST_WITH_EARLY_RETRIES
+    is_sticky = keys.get("client_routing") == "sticky" and "nodes" in keys
+    if is_old and is_sticky and all(keys.get(key, it) == it for key, it in _EARLY_RETRIES.items()):
+        return rules_of({**keys, "early_retries": "on"})
+    return rules_of(keys)
 
 
 def migrate_token(document: Mapping[str, Any]) -> dict[str, Any]:

@@ -7,8 +7,10 @@ includes the wait for earlier slots. Up to version 5, latencies include the clie
 Up to version 6, the numbers of a run are wrong if a client is down. Up to version 9, a custom
 protocol's `quorum_up` depends on its replies. In version 10, a row with an `early_retry_violation`
 comes from a second run. Up to version 10, `may_hide_outages` needs the provenance.
+Up to version 11, the numbers include the start-up. Version 11 has the `found_connections` of each run.
 """
 
+import json
 from collections.abc import Container, Iterable, Mapping
 from fnmatch import fnmatchcase
 from typing import Any
@@ -27,8 +29,8 @@ def current_provenance(origin: Mapping[str, Any]) -> dict[str, Any]:
 
 def keys_of_row(keys: Mapping[str, Any], row: Mapping[Any, Any]) -> dict[str, Any]:
     """Return the scenario keys with which a row was measured, given those of its point."""
-    if isinstance(row.get("early_retry_violation"), str):  # the second run had no early retries
-        return {**keys, "request_timeout_max": keys["request_timeout"]}
+    if isinstance(cell := row.get("found_connections"), str):
+        return {**keys, "connections": json.loads(cell)}
     return dict(keys)
 
 

@@ -33,7 +33,9 @@ def _may_have_stopped_nodes(scenario: Scenario, at_us: int) -> bool:
         return True
     endless = endless_faults(scenario, ()).values()
     for fault in scenario.faults:
-        latest = fault.shifted(scenario.fault_jitter_us)
+        latest = (
+            fault if fault in scenario.initial_faults else fault.shifted(scenario.fault_jitter_us)
+        )
         outlasts = fault in endless or latest.at_us + fault.length_us > at_us
         if fault.rule.stops and fault.at_us <= at_us and outlasts:
             return True

@@ -4,7 +4,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.sim.events import STOPS, NemesisEvent, TraceEvent
 from paxos_des.sim.fault_kinds import RULES
 
-_FAULTS = {kind for kind, rule in RULES.items() if not rule.ends} - {"heal-all", "request"}
+HARMFUL = {kind for kind, rule in RULES.items() if not rule.ends} - {"heal-all", "request"}
 
 
 class FaultTimes:
@@ -13,7 +13,7 @@ class FaultTimes:
     def __init__(self, cluster: Cluster) -> None:
         scenario = cluster.scenario
         self._times_us: list[int] = []
-        timed = (one for one in scenario.faults if one.kind in _FAULTS and not one.trigger)
+        timed = (one for one in scenario.faults if one.kind in HARMFUL and not one.trigger)
         self._planned_us = {one.at_us for one in timed}  # the run may end before
         self._planned_us |= {scenario.failed_at_us} if scenario.may_fail_nodes else set()
         repeats = any(one.rule.repeats for one in scenario.faults)
@@ -29,7 +29,7 @@ class FaultTimes:
         return min((one for one in times_us if one > time_us), default=None)
 
     def _on_fault(self, entry: NemesisEvent) -> None:
-        if entry.action in _FAULTS and entry.detail not in (0, ()):  # with these, a fault ends
+        if entry.action in HARMFUL and entry.detail not in (0, ()):  # with these, a fault ends
             self._note(entry)
 
     def _note(self, entry: TraceEvent) -> None:

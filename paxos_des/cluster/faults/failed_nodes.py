@@ -54,7 +54,12 @@ class FailedNodes:
         if is_early and not self._is_due and event.node in self.names:
             self.revived_us.setdefault(event.node, event.time_us)
 
-    def fail(self, injector: FaultInjector) -> None:
+    def schedule(self, scenario: Scenario, injector: FaultInjector) -> None:
+        """Fail them at the final times of a scenario, which a warm start has shifted."""
+        self._scenario = scenario
+        injector.env.call_at(scenario.failed_at_us, self._fail, injector)
+
+    def _fail(self, injector: FaultInjector) -> None:
         """Fail them after the start. As a fault, that outlasts another `fail` with a duration."""
         self._is_due = False
         for name in self.names:

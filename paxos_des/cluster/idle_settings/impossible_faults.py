@@ -17,7 +17,7 @@ def refuse_late_faults(scenario: Scenario) -> None:
     starts = [(fault.at_us, f"'{fault}'") for _, fault in asked.items("faults")]
     if "failed_at" in asked.keys and scenario.may_fail_nodes:
         starts.append((scenario.failed_at_us, "failed_at"))
-    jitter_us = scenario.fault_jitter_us if scenario.horizon_jitter == "off" else 0
+    jitter_us = scenario.fault_jitter_us if scenario.warm_start == "off" else 0
     for at_us, subject in sorted(starts, reverse=True):
         if at_us >= scenario.horizon_us or (at_us and at_us + jitter_us > scenario.horizon_us):
             latest = unparse_duration(at_us + jitter_us)
