@@ -24,7 +24,6 @@ from typing import NamedTuple
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.director import BEGINS_AFTER_US, StepPlan, StepType
 from paxos_des.cluster.faults.steps import SendStep
-from paxos_des.cluster.message_fates import Kept
 from paxos_des.names import NodeId, group_of
 from paxos_des.node import Request
 from paxos_des.node.runtime.timers import Timer
@@ -87,8 +86,7 @@ class ShiftingQuorums(StaleCopies):
         self._last_answered: dict[NodeId, NodeId] = {}
         self._restarted_us = -1
         self._round_trip_us = ROUND_TRIP_DELAYS * median_us(cluster.scenario.delay)
-        self._late: set[tuple[NodeId, NodeId, int]] = set()  # sender, receiver and time of sending
-        self._in_flight: list[Kept] = []
+        self._in_flight: dict[tuple[int, NodeId], SendEvent] = {}  # late, by index and receiver
 
     def _on_step(self, step: SendStep) -> None:
         is_active = self._left > 0 and self._plan.from_us <= self._env.now
@@ -180,7 +178,9 @@ class ShiftingQuorums(StaleCopies):
             self._reconnect(other, node)
         unreached = [other for other in self._groups[group] if other not in (node, *phase.reached)]
         if phase.is_stalled and self._may_be_late(node, unreached):
-            self._late.update((node, other, at_us) for other in unreached)
+            for other in unreached:
+                self._cluster.network.set_faults(node, other, is_held=True)
+                self._env.call_at(at_us + 1, self._take_held, (node, other))
             at_us += BEGINS_AFTER_US
         if group != group_of(node):
             unreached += [rival for rival in self._groups[group_of(node)] if rival != node]
@@ -222,10 +222,10 @@ class ShiftingQuorums(StaleCopies):
             self._env.call_at(self._restarted_us + 1, self._on_restart, node)
 
     def _on_restart(self, node: NodeId) -> None:
-        for late in self._in_flight:
-            if late.receiver == node:
-                self._reconnect(late.envelope.node, node)  # so that the answer gets through
-                self._env.call_at(self._env.now + 1, self._deliver_late, late)
+        for (index, receiver), envelope in self._in_flight.items():
+            if receiver == node:
+                self._reconnect(envelope.node, node)  # so that the answer gets through
+                self._env.call_at(self._env.now + 1, self._deliver_late, (index, receiver))
 
     def _may_be_late(self, node: NodeId, receivers: Sequence[NodeId]) -> bool:
         links = (self._cluster.network.link(node, receiver).kind for receiver in receivers)
@@ -234,20 +234,40 @@ class ShiftingQuorums(StaleCopies):
             for link in links
         )
 
+    def _take_held(self, place: Link) -> None:
+        """Give a link's held messages its longest delay, which `_deliver_late` may cut short.
+
+        The gate would get them only after the delay that was drawn, which is often too late.
+        """
+        link = self._cluster.network.link(*place)
+        assert link.faults is not None, place
+        longest_us = link.kind.delays.sample(ALL - 1)
+        held, link.faults.held = link.faults.held, []
+        for envelope, _ in held:
+            if type(envelope) is SendEvent:  # the link's own duplicate is discarded
+                key = envelope.index, place[1]
+                self._gate.fates[key] = {"delay": longest_us, "duplicate": False}
+                self._in_flight[key] = envelope
+                self._env.call_at(envelope.time_us + longest_us, self._deliver_late, key)
+        self._cluster.network.set_faults(*place, is_held=False)
+
     def _admits(self, envelope: SendEvent, receiver: NodeId) -> bool:
-        if (envelope.node, receiver, envelope.time_us) in self._late:
-            self._in_flight.append(late := self._gate.keep(envelope, receiver, "late"))
-            self._env.call_at(late.last_us, self._deliver_late, late)
-            return False
-        for late in self._in_flight:
-            is_overtaken = late.receiver == receiver and envelope.time_us > late.envelope.time_us
-            if is_overtaken and type(envelope.message) is type(late.envelope.message):
-                self._env.call_at(self._env.now + 1, self._deliver_late, late)
+        for key, late in self._in_flight.items():
+            is_overtaken = key[1] == receiver and envelope.time_us > late.time_us
+            if is_overtaken and type(envelope.message) is type(late.message):
+                self._env.call_at(self._env.now + 1, self._deliver_late, key)
         return super()._admits(envelope, receiver)
 
-    def _deliver_late(self, late: Kept) -> None:
-        if late in self._in_flight:
-            self._in_flight.remove(late)
-            self._gate.release(late, self._env.now)
-            if late.receiver not in self._opened:  # it may take the old proposal for the latest
-                self._informed_us[late.receiver] = late.envelope.time_us
+    def _deliver_late(self, key: tuple[int, NodeId]) -> None:
+        """Deliver a message that is in flight, as soon as its link's shortest delay allows."""
+        if (envelope := self._in_flight.get(key)) is None:
+            return
+        earliest_us = envelope.time_us + self._gate.delays_us(envelope.node, key[1])[0]
+        if self._env.now < earliest_us:
+            self._env.call_at(earliest_us, self._deliver_late, key)
+            return
+        del self._in_flight[key]
+        self._gate.fates[key]["delay"] = self._env.now - envelope.time_us
+        if key[1] not in self._opened:  # it may take the old proposal for the latest
+            self._informed_us[key[1]] = envelope.time_us
+        self._cluster.machines[key[1]].receive_late(envelope)
