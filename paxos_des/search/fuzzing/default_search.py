@@ -25,6 +25,8 @@ For a custom protocol:
   also disable runs in which a restarted node gets the answers to its earlier questions.
 - `drop = 0`, ordered links, `links` or `faults` disables log gaps: one proposal is lost, a later
   one arrives, and the leader fails.
+- `requests`, `faults`, `nemesis`, `liveness_deadline`, or a key for think times, arrivals or
+  routing, disables deposed leaders: those runs send their own requests.
 
 For Paxos:
 

@@ -31,6 +31,7 @@ from paxos_des.errors import (
 )
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.drawing.request_operations import Renumbering
 from paxos_des.search.failures import Failure, is_same_bug
 from paxos_des.search.failures.failure import allows_any_timing
 from paxos_des.search.failures.fairness import (
@@ -164,6 +165,7 @@ class Oracle:
         self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
         self._scenarios: dict[Scenario, Scenario] = {scenario: scenario}
+        self._renumbering = Renumbering(scenario)
         self._known: dict[tuple[Scenario, Schedule], FailingSchedule | None] = {}
         self._valid_faults: dict[Scenario, set[Choice]] = {}
         self._checked = set(failure.schedule)
@@ -268,6 +270,7 @@ class Oracle:
         """Return a schedule without unused overrides; None if it does not violate the check, or
         only after more than `events_max` events.
         """
+        scenario = self._renumbering.applied_to(scenario)
         scenario = self._scenarios.setdefault(scenario, scenario)
         if (scenario, schedule) not in self._known:
             result = self._run(scenario, schedule, events_max or self._events_max)

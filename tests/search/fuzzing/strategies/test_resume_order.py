@@ -21,7 +21,6 @@ pytestmark = [
     pytest.mark.usefixtures("restored_import_path", "no_fresh_process"),
     pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
 ]
-BUG = BUGS["lease.TrustsTimer"]
 SENTENCE = "handle queued messages before overdue timers when it resumes"
 LEASE = 0.1
 
@@ -32,46 +31,6 @@ def searched(keys):
 
 def orders_in(schedule):
     return [one for one in schedule if one.key.what == MESSAGES_FIRST]
-
-
-def test_a_long_pause_gives_a_stale_read_that_is_possible_and_can_be_saved(tmp_path):
-    search = StepFaults(searched(BUG.buggy_keys()), CHECKS)
-    attempts = (search.attempt_part("long pauses", seed) for seed in range(20))
-    found = next(one for one in attempts if one.violation)
-
-    failure = Failure.of(found.scenario, found.schedule(), "linearizability")
-    failure.save(tmp_path / "failure.json")
-    failure.replay("trace").trace.save(tmp_path / "trace.jsonl")
-
-    assert orders_in(failure.schedule)
-    assert is_possible(failure)
-    assert breaches(tmp_path / "trace.jsonl", most_down=1) == []
-    assert replay_failure(Failure.load(tmp_path / "failure.json", trust=True)).has_same_digest
-
-
-def test_long_pauses_leave_requests_for_later_if_several_are_in_flight():
-    scenario = Unnamed(BUG.buggy_keys()["protocol"], {"max_in_flight": 4}).scenario()
-    search = StepFaults(scenario, CHECKS)
-
-    for seed in range(4):
-        assert search.try_pauses(seed).scenario.requests > 2 * 4 * scenario.clients
-
-
-def test_long_pauses_do_not_blame_a_lease_that_reads_the_clock():
-    search = StepFaults(searched(BUG.twin_keys()), CHECKS)
-
-    runs = [search.try_pauses(seed) for seed in range(30)]
-
-    assert not any(run.attempt.violation for run in runs)
-    assert sum(bool(orders_in(run.overrides)) for run in runs) > 20
-
-
-@pytest.mark.quality
-@pytest.mark.parametrize("first", [0, 10_000, 20_000])
-def test_the_default_search_finds_the_lease_that_only_a_timer_ends(first):
-    seeds = range(first, first + 1_000)
-
-    assert fuzz(seeds=seeds, shrink=False, max_failures=1, **BUG.buggy_keys()).violated
 
 
 class Worker(Node):

@@ -1,0 +1,127 @@
+"""The operations of requests that a search sends itself, as `request` faults.
+
+Each is one that the protocol's `operations` can draw for that client and request number. It may
+contain the number, so if shrinking removes a request, the client's later operations are drawn
+again, with the same seeds and their new numbers.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from operator import attrgetter
+from random import Random as UsersRandom
+
+from msgspec.structs import replace
+
+from paxos_des.checks.linearizability import own_model
+from paxos_des.errors import ScenarioError
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Operation, freeze
+from paxos_des.node.values import same_value
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.triggers import PlainValue
+from paxos_des.sim.choices import Random, canonical_json
+
+CANDIDATES, REQUESTS_MAX = 12, 64
+"""No two requests of a run share a seed: a protocol may rely on random values being unique."""
+
+
+def _draw(function: Callable[..., object], seed: int, client: NodeId, number: int) -> PlainValue:
+    return PlainValue(canonical_json(freeze(function(UsersRandom(seed), client, number))))  # noqa: S311
+
+
+class OperationPicker:
+    """Picks writes and reads for one run. The protocol's `model` tells which is which."""
+
+    def __init__(self, scenario: Scenario, random: Random) -> None:
+        models = [kind.model for kind in scenario.definition.classes if kind.model]
+        self._declared, self._random = scenario.definition.declared.operations, random
+        is_known = models and self._declared and not scenario.operations.weights
+        self._model = models[0] if is_known else None
+        self._seeds = iter(random.shuffled(range(REQUESTS_MAX)))
+        self._state: object = None
+        self._arguments: tuple[Operation, ...] = ()  # of the last write
+
+    def note(self, operation: Operation) -> None:
+        """Apply an operation that has been answered."""
+        if not same_value(after := self._state_after(operation), self._state):
+            self._state, self._arguments = after, _arguments(operation)
+
+    def pick(self, client: NodeId, number: int, *, writes: bool) -> PlainValue | None:
+        """Return a write or a read, preferably of the key that was written last. Return None to
+        leave the choice to the client.
+        """
+        if self._model is None:
+            return None
+        if callable(self._declared):
+            first = CANDIDATES * next(self._seeds)
+            seeds = range(first, first + CANDIDATES)
+            drawn = [_draw(self._declared, seed, client, number).value for seed in seeds]
+        else:
+            drawn = self._random.shuffled(self._declared)[:CANDIDATES]
+
+        def fitness(operation: Operation) -> tuple[bool, bool]:
+            is_read = same_value(self._state_after(operation), self._state)
+            return is_read != writes, _arguments(operation)[:1] == self._arguments[:1]
+
+        return PlainValue(canonical_json(max(drawn, key=fitness)))
+
+    def _state_after(self, operation: Operation) -> object:
+        model, state = self._model, self._state
+        with suppress(ScenarioError):  # the check reports it, if a history gets there
+            if model is not None and own_model.sees_result(model):
+                states = own_model.next_states(model, state, operation, own_model.UNKNOWN)
+                return next((one for one in states if not same_value(one, state)), state)
+            if model is not None:
+                return own_model.state_and_result(model, state, operation)[0]
+        return state
+
+
+def _arguments(operation: Operation) -> tuple[Operation, ...]:
+    return operation[1:] if isinstance(operation, tuple) else ()
+
+
+def _numbered(scenario: Scenario) -> Iterator[tuple[Fault, NodeId, int]]:
+    """Yield the requests that name an operation, each with its client and its number."""
+    sent = Counter[NodeId]()
+    for fault in sorted(scenario.faults, key=attrgetter("at_us")):
+        if fault.kind == "request":
+            client = fault.nodes[0]
+            if fault.operation is not None:
+                yield fault, client, sent[client]
+            sent[client] += 1
+
+
+class Renumbering:
+    """Keeps operations in step with their numbers while a failure shrinks."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._function = function = scenario.definition.declared.operations
+        self._seeds: dict[PlainValue | None, int] = {}
+        self._drawn: set[tuple[PlainValue | None, NodeId, int]] = set()
+        if scenario.requests or not callable(function):
+            return
+        for fault, client, number in _numbered(scenario):
+            for seed in range(CANDIDATES * REQUESTS_MAX):
+                if _draw(function, seed, client, number) == fault.operation:
+                    self._seeds[fault.operation] = seed
+                    self._drawn.add((fault.operation, client, number))
+                    break
+            else:  # the user wrote this script
+                self._seeds.clear()
+                return
+
+    def applied_to(self, scenario: Scenario) -> Scenario:
+        """Return the scenario with a new operation for each request whose number has changed."""
+        changed = {}
+        for fault, client, number in _numbered(scenario) if self._seeds else ():
+            seed = self._seeds.get(fault.operation)
+            if seed is not None and (fault.operation, client, number) not in self._drawn:
+                assert callable(self._function), fault
+                operation = _draw(self._function, seed, client, number)
+                self._seeds.setdefault(operation, seed)
+                self._drawn.add((operation, client, number))
+                changed[fault] = replace(fault, operation=operation)
+        faults = tuple(changed.get(fault, fault) for fault in scenario.faults)
+        return scenario if faults == scenario.faults else scenario.derive(faults=faults)
