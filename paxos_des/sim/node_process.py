@@ -37,17 +37,11 @@ class NodeProcess(Process):
     def _desc(self) -> str:
         return f"Process({self._name})"
 
-    def resume(self, value: object = None, ok: bool = True) -> None:  # noqa: FBT001, FBT002 - a keyword costs time for each message
+    def resume(self, value: object = None, *, ok: bool = True) -> None:
         """Trigger and process the event that the process waits for. An exception that ends the
         process is raised here.
         """
-        env, event = self.env, self._target
-        caller, callbacks = env._active_proc, event.callbacks
-        event._ok, event._value = ok, value
-        event.callbacks = None  # type: ignore[assignment] # as SimPy does
-        for callback in callbacks:
-            callback(event)
-        env._active_proc = caller
+        _process(self._target, value, ok=ok)
         if self._target is None and not self._ok:
             self.defused = True
             raise self._value
@@ -70,6 +64,36 @@ class NodeProcess(Process):
         if self._value is PENDING:
             self._target.callbacks = []
             self._generator.close()
+
+
+class MainProcess(NodeProcess):
+    """A process that gets one input after another. It may wait for the same event again, as long as
+    nobody else does, because that event need not be triggered.
+    """
+
+    def handle(self, item: object) -> None:
+        """Resume the process with an input. An exception that ends the process is raised here."""
+        env, event = self.env, self._target
+        caller, env._active_proc = env._active_proc, self
+        try:
+            self._target = self._generator.send(item)
+        except BaseException as error:
+            self._ok, self._value = False, error
+            raise
+        finally:
+            env._active_proc = caller
+        if self._target is not event:
+            self._target.callbacks.append(event.callbacks.pop(0))
+            _process(event, item, ok=True)
+
+
+def _process(event: Event, value: object, *, ok: bool) -> None:
+    env, callbacks = event.env, event.callbacks
+    caller, event._ok, event._value = env._active_proc, ok, value
+    event.callbacks = None  # type: ignore[assignment] # as SimPy does
+    for callback in callbacks:
+        callback(event)
+    env._active_proc = caller
 
 
 def active_node(env: Environment) -> str:

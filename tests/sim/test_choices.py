@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from paxos_des import Scenario, simulate
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim import choices
 from paxos_des.sim.choices import (
     Choice,
@@ -23,7 +24,7 @@ pytestmark = pytest.mark.smoke
 DELAYS = stream_id("delay", ("a", "b"))
 DROPS = stream_id("drop", ("a", "b"))
 SEEDS = (0, 1, 7, -1, 2**64, 10**30, -(10**30))
-BACK_OFF = {"name": "back-off"}
+BACK_OFF = Timer("back-off")
 
 GOLDEN = {
     0: (0xF10D418BE920D064, 0x57678618F50D8D04, 0xB06AA66F48710E43),
@@ -90,11 +91,11 @@ def test_a_timer_may_take_each_time_of_its_range_both_ends_included() -> None:
 def test_timers_of_other_names_and_nodes_take_no_number_from_each_other() -> None:
     alone, among = ChoiceSource(1), ChoiceSource(1)
     for _ in range(5):
-        among.timer_us("leader-0", {"name": "resend"}, 0, 10**6)
-        among.timer_us("leader-1", {"name": "back-off"}, 0, 10**6)
+        among.timer_us("leader-0", Timer("resend"), 0, 10**6)
+        among.timer_us("leader-1", Timer("back-off"), 0, 10**6)
 
     first, second = (
-        one.timer_us("leader-0", {"name": "back-off"}, 0, 10**6) for one in (alone, among)
+        one.timer_us("leader-0", Timer("back-off"), 0, 10**6) for one in (alone, among)
     )
 
     assert first == second
@@ -103,11 +104,11 @@ def test_timers_of_other_names_and_nodes_take_no_number_from_each_other() -> Non
 def test_a_timer_without_a_range_is_a_decision_that_chance_has_no_part_in() -> None:
     chooser = ChoiceSource(1, remember="decisions")
 
-    assert chooser.timer_us("leader-0", {"name": "beat"}, 10, 10) == 10
+    assert chooser.timer_us("leader-0", Timer("beat"), 10, 10) == 10
     assert [decision.answer for decision in chooser.remembered] == [10]
     beat = chooser.remembered[0].key
     early = ChoiceSource(1, [Choice(beat, 3)])
-    assert early.timer_us("leader-0", {"name": "beat"}, 10, 10) == 3
+    assert early.timer_us("leader-0", Timer("beat"), 10, 10) == 3
 
 
 def test_a_timer_is_drawn_anew_each_time_remembered_or_not() -> None:

@@ -1,7 +1,8 @@
 """Passes messages to the processes of a node that wait for them, like SimPy's `FilterStore`."""
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
+from itertools import takewhile
 from math import inf
 from types import CoroutineType, GeneratorType
 from typing import Any
@@ -18,10 +19,15 @@ TIMEOUT = Timer("receive")
 KEPT_MAX = 10_000
 """So many messages of each type wait for a started process. For `run`, all do."""
 
+FEW_WAITS = 32
+"""Up to this many waits of a node are searched one by one."""
+
 Received = tuple[Any, Any]
 """A sender and its message; after a timeout, both are None."""
 Resume = Callable[[Received | Receive], None]
-"""Resumes a process with a message, or has it wait again for a `receive` that is now triggered."""
+"""Resumes a process with a message, or has it wait again for a `receive` that is now triggered. An
+event of `Node.env` always gets the `receive`."""
+_Wait = tuple[Receive, Resume]
 _CHECKED_MAX = 8
 """An inbox remembers this many valid arguments of `receive`, so as not to check them again."""
 _REQUEST = Request("", 0, None)
@@ -33,6 +39,30 @@ def is_written(handler: object) -> bool:
     return getattr(handler, "__func__", handler) not in _NO_HANDLERS
 
 
+class _WaitIndex:
+    """Groups waits by the types that they want, so that a message need not be offered to each."""
+
+    def __init__(self) -> None:
+        self._known: dict[Timer | int, _Wait] = {}
+        self._groups: dict[object, deque[tuple[int, Timer | int, _Wait]]] = defaultdict(deque)
+        self._count = 0
+
+    def longest_of_each_type(self, waits: dict[Timer | int, _Wait]) -> dict[Timer | int, _Wait]:
+        """Return the first wait of each group, in order. New waits are at the end of the table."""
+        added = takewhile(lambda key: self._known.get(key) is not waits[key], reversed(waits))
+        for key in reversed(list(added)):
+            wait = self._known[key] = waits[key]
+            self._count += 1
+            self._groups[wait[0].types].append((self._count, key, wait))
+        for group in self._groups.values():
+            while group and waits.get(group[0][1]) is not group[0][2]:
+                _, key, ended = group.popleft()
+                if self._known.get(key) is ended:
+                    del self._known[key]
+        firsts = sorted(group[0] for group in self._groups.values() if group)
+        return {key: wait for _, key, wait in firsts}
+
+
 class Inbox:
     """The messages that wait for a process, and the processes that wait for a message. A process is
     known by its timer, and an event of `Node.env` by its `id`.
@@ -42,8 +72,9 @@ class Inbox:
         self._node, self._roster = node, roster
         self.run: Any = None  # the generator or coroutine, if the node has `run`
         # The longest wait comes first.
-        self.waiting: dict[Timer | int, tuple[Receive, Resume]] = {}
-        self._kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
+        self.waiting: dict[Timer | int, _Wait] = {}
+        self._index: _WaitIndex | None = None  # once there are many waits
+        self.kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
         self._count = 0
         self.checked_types: deque[tuple[type, ...]] = deque(maxlen=_CHECKED_MAX)
         self.is_used = False  # a process has waited for `receive`
@@ -53,11 +84,11 @@ class Inbox:
 
     @property
     def is_empty(self) -> bool:
-        return not self._kept
+        return not self.kept
 
     def roots(self) -> list[Any]:
         """Return what determines the future of the inbox, without addresses and counters."""
-        kept = sorted(one for queue in self._kept.values() for one in queue)
+        kept = sorted(one for queue in self.kept.values() for one in queue)
         waiting = [one[0] if type(at) is int else (at, one[0]) for at, one in self.waiting.items()]
         return [self.run, waiting, [one[1:] for one in kept]]
 
@@ -65,25 +96,30 @@ class Inbox:
         """Resume the process that has waited longest for such a message, or else keep it. Return
         False instead of keeping it if the node has written the `handler` for it.
         """
-        if type(message) is Request:
+        kind = type(message)
+        if kind is Request:
             self._roster.with_requests.add(self._node.name)
-        for timer, (wanted, resume) in self.waiting.items():
+        waits = self.waiting
+        if len(waits) > FEW_WAITS:
+            self._index = self._index or _WaitIndex()
+            waits = self._index.longest_of_each_type(waits)
+        for timer, (wanted, resume) in waits.items():
             if not wanted.types or isinstance(message, wanted.types):
                 del self.waiting[timer]
-                if wanted.timeout is not None and type(timer) is Timer:
-                    self._node.host.cancel_timer(timer)
-                self.received.add(type(message))
+                self.received.add(kind)
                 if self.bypassed_us:
-                    self.bypassed_us.pop(type(message), None)
+                    self.bypassed_us.pop(kind, None)
                 wanted._value = received = sender, message
-                resume(received)
+                if type(timer) is Timer and wanted.timeout is not None:
+                    self._node.host.cancel_timer(timer)
+                resume(wanted if type(timer) is int else received)
                 return True
         if self.run is None and getattr(handler, "__func__", None) not in _NO_HANDLERS:
             runtime: Any = self._node.host
             self.bypassed_us[type(message)] = runtime.platform.true_time_us()
             return False
         self._count += 1
-        kept = self._kept.get(type(message)) or self._kept.setdefault(type(message), deque())
+        kept = self.kept.get(type(message)) or self.kept.setdefault(type(message), deque())
         kept.append((self._count, sender, message))
         if len(kept) > KEPT_MAX and self.run is None:
             kept.popleft()
@@ -94,7 +130,7 @@ class Inbox:
         """Take out the oldest message that a process wants. If there is none, let it wait."""
         if wanted.types not in self.checked_types:
             self.note_wanted(wanted)
-        if self._kept and (received := self.take(wanted)):
+        if self.kept and (received := self.take(wanted)):
             return received
         if wanted.timeout is not None:
             Node.set_timer(self._node, timer, timeout_seconds(wanted.timeout, self._roster))
@@ -113,21 +149,21 @@ class Inbox:
         self.is_used = True
         self.checked_types.append(wanted.types)
 
-    def oldest_queue(self, wanted: Receive) -> deque[tuple[int, NodeId, Any]] | None:
+    def oldest_queue(self, types: tuple[type, ...]) -> deque[tuple[int, NodeId, Any]] | None:
         """Return the queue that starts with the oldest matching message, if there is one."""
-        oldest, types = None, wanted.types
-        for kept in self._kept.values():
+        oldest = None
+        for kept in self.kept.values():
             if not types or isinstance(kept[0][2], types):
                 oldest = kept if oldest is None or kept[0][0] < oldest[0][0] else oldest
         return oldest
 
     def take(self, wanted: Receive) -> Received | None:
-        oldest = self.oldest_queue(wanted)
+        oldest = self.oldest_queue(wanted.types)
         if oldest is None:
             return None
         _, sender, message = oldest.popleft()
         if not oldest:
-            del self._kept[type(message)]
+            del self.kept[type(message)]
         wanted._value = received = sender, message
         return received
 

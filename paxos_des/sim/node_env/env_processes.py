@@ -104,18 +104,20 @@ class EnvProcesses:
     def _drive(self, process: Process, info: ProcessInfo) -> Steps:
         """Do what `yield from info.steps` would, but check each event before SimPy gets it."""
         name, steps, is_adopted = info
+        send = steps.send
         event = (yield process) if is_adopted else None  # `adopt` sends the first event
         try:
             self.resumed.append(name)
             if not is_adopted:
-                event = steps.send(None)
+                event = send(None)
             while True:
                 event = self._prepare(event, info)
                 try:
-                    resume, value = steps.send, (yield event)
+                    resume, value = send, (yield event)
                 except GeneratorExit:
                     return None
                 except BaseException as error:  # noqa: BLE001 - the process may handle it
+                    self._env.ended.append(event)
                     resume, value = steps.throw, error.with_traceback(None)
                 self.resumed.append(name)
                 event = resume(value)

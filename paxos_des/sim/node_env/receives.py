@@ -5,18 +5,21 @@ already triggered have been processed. So no message is lost to a race that is a
 to a process that is about to be interrupted.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sized
 from functools import partial
-from math import inf
+from operator import itemgetter
 from typing import Any
 
 from simpy import Event
 from simpy.events import PENDING, Condition, Process, Timeout
 
 from paxos_des.node import Receive, Sleep
-from paxos_des.node.runtime.inbox import Received, timeout_seconds
+from paxos_des.node.runtime.inbox import FEW_WAITS, timeout_seconds
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.runtime.timers import Timer
+from paxos_des.sim.node_env.ended_waits import affected_waits
+
+_types_of = itemgetter(0)
 
 
 def waiters_of(event: Event) -> list[Callable[..., None]]:
@@ -49,8 +52,11 @@ class _Expiry(Timeout):
 class Receives:
     """The `receive` events that may have waiters, by `id`. Others are not referenced here."""
 
-    def __init__(self, runtime: Runtime, process_event: Callable[[Event], None]) -> None:
-        self._runtime, self._process_event = runtime, process_event
+    def __init__(
+        self, runtime: Runtime, process_event: Callable[[Event], None], ended: list[Event]
+    ) -> None:
+        self._runtime, self._process_event, self._ended = runtime, process_event, ended
+        self.kept: Sized = ()  # the messages in the inbox, from the first `receive` on
         self.new: dict[int, Receive] = {}  # the inbox may already hold a message for these
         self.listening: dict[int, Receive] = {}  # the inbox passes arriving messages to these
 
@@ -58,7 +64,7 @@ class Receives:
         inbox = self._runtime.inbox or self._runtime.open_inbox()
         if receive.types not in inbox.checked_types:
             inbox.note_wanted(receive)
-        self.new[id(receive)] = receive
+        self.new[id(receive)], self.kept = receive, inbox.kept
         if receive.timeout is not None:
             seconds = timeout_seconds(receive.timeout, self._runtime.roster)
             expiry = receive.expiry = _Expiry(receive.env, seconds * receive.env.units_per_second)
@@ -88,60 +94,64 @@ class Receives:
 
     def has_message_to_beat(self, event: Event) -> bool:
         """Return whether an event is a timeout that races a `receive` whose message has arrived."""
-        inbox = self._runtime.inbox
-        if inbox is None or not isinstance(event, (Timeout, Sleep)):
+        if not (isinstance(event, (Timeout, Sleep)) and (arrivals := self._first_arrivals())):
             return False
         rivals = waiters_of(event)
         for receive in self.new.values():
-            waiters = waiters_of(receive) if inbox.oldest_queue(receive) else ()
+            waiters = waiters_of(receive) if receive.types in arrivals else ()
             if any(event is receive.expiry or waiter in rivals for waiter in waiters):
                 return True
         return False
 
     def deliver_kept(self) -> bool:
         """Deliver the oldest message in the inbox that is waited for; return whether one was."""
-        inbox = self._runtime.inbox
-        assert inbox is not None
-        first, first_arrival = None, inf
-        for receive in self.new.values():
-            kept = inbox.oldest_queue(receive)
-            if kept and kept[0][0] < first_arrival and is_awaited(receive):
-                first, first_arrival = receive, kept[0][0]
-        if first is not None:
-            self._complete(first, inbox.take(first))
-        return first is not None
+        arrivals = self._first_arrivals()
+        for arrival in sorted(arrivals.values()):
+            for receive in self.new.values():
+                if arrivals.get(receive.types) == arrival and is_awaited(receive):
+                    self._runtime.open_inbox().take(self.new.pop(id(receive)))
+                    self._complete(receive)
+                    return True
+        return False
+
+    def _first_arrivals(self) -> dict[tuple[type, ...], int]:
+        """By the types that new events want, return the number of the oldest matching message."""
+        inbox, arrivals = self._runtime.open_inbox(), {}
+        for types in set(map(_types_of, self.new.values())):
+            if kept := inbox.oldest_queue(types):
+                arrivals[types] = kept[0][0]
+        return arrivals
 
     def drop_abandoned(self) -> None:
         """Stop listening for the events that have lost a race, or whose process was interrupted."""
-        abandoned = []
-        for key, receive in self.listening.items():
+        waits = self.listening
+        is_few = len(waits) <= FEW_WAITS
+        for receive in [*waits.values()] if is_few else affected_waits(waits, self._ended):
             if not is_awaited(receive):
-                abandoned.append(key)
-        for key in abandoned:
-            del self.listening[key], self._runtime.open_inbox().waiting[key]
+                del waits[id(receive)], self._runtime.open_inbox().waiting[id(receive)]
 
-    def listen(self) -> bool:
-        """Let the new events listen. Return False if one takes a message from the inbox instead."""
-        inbox = self._runtime.inbox
-        assert inbox is not None
-        if inbox._kept and self.deliver_kept():
-            return False
-        for key, receive in self.new.items():
-            if is_awaited(receive):
-                self.listening[key] = receive
-                inbox.waiting[key] = receive, partial(self._complete, receive)
-        self.new.clear()
-        return True
+    def listen(self) -> None:
+        """At the end of a step, let the new events listen in place of the abandoned ones."""
+        if self.listening:
+            self.drop_abandoned()
+        if self.new:
+            waiting = (self._runtime.inbox or self._runtime.open_inbox()).waiting
+            for key, receive in self.new.items():
+                if is_awaited(receive):
+                    self.listening[key] = receive
+                    waiting[key] = receive, self._complete
+            self.new.clear()
 
     def _expire(self, receive: Receive, _: Event) -> None:
         if not receive.triggered:
             self._runtime.open_inbox().waiting.pop(id(receive), None)
-            self._complete(receive, (None, None))
+            self.new.pop(id(receive), None)
+            receive._value = None, None
+            self._complete(receive)
 
-    def _complete(self, receive: Receive, received: Received | None) -> None:
+    def _complete(self, receive: Any) -> None:  # noqa: ANN401 - a `Receive`, as an inbox's `Resume`
+        """Process a `receive` that has got its value."""
         self.listening.pop(id(receive), None)
-        self.new.pop(id(receive), None)
         if (expiry := receive.expiry) and expiry.callbacks:
             expiry.callbacks.clear()
-        receive._value = received
         self._process_event(receive)

@@ -1,0 +1,25 @@
+"""Finds the events that may have lost their waiters, without looking at all that have some."""
+
+from typing import TypeVar
+
+from simpy.events import Condition, Event
+
+from paxos_des.node import Receive
+
+Entry = TypeVar("Entry")
+
+
+def affected_waits(waits: dict[int, Entry], ended: list[Event]) -> list[Entry]:
+    """Return the entries of a table, whose keys are the `id`s of events, that belong to the `ended`
+    events: those that were processed, or whose process was interrupted.
+
+    Callers examine a table of up to `FEW_WAITS` entries in full, and so also notice a program that
+    removes callbacks itself.
+    """
+    events = ended.copy()
+    for event in events:  # the list grows
+        if isinstance(event, Condition):
+            events += event._events
+        elif isinstance(event, Receive) and event.expiry is not None:
+            events.append(event.expiry)
+    return [waits[key] for key in dict.fromkeys(map(id, events)) if key in waits]
