@@ -8,7 +8,7 @@ README.md describes what is measured.
 import sys
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import Executor
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -71,7 +71,7 @@ def bare_for(seconds: float) -> float:
     return count / (time.perf_counter() - began)
 
 
-def bare_per_s(seconds: float, jobs: int, pool: ProcessPoolExecutor) -> float:
+def bare_per_s(seconds: float, jobs: int, pool: Executor) -> float:
     """Return how many timeouts a second so many processes do together, side by side."""
     return sum(pool.map(bare_for, [seconds] * jobs))
 

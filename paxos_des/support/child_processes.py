@@ -1,12 +1,21 @@
 """Worker processes that end when their parent ends, and leave Ctrl-C to it."""
 
 import os
+import pickle
 import signal
 import threading
-from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
-from contextlib import contextmanager
-from multiprocessing import parent_process, resource_tracker
+from collections.abc import Callable, Iterator
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from concurrent.futures.process import BrokenProcessPool, _ExceptionWithTraceback
+from contextlib import contextmanager, suppress
+from functools import partial
+from multiprocessing import Pipe, Process, parent_process, resource_tracker
+from multiprocessing.connection import Connection
+from queue import SimpleQueue
+from typing import Any
+
+EXIT_S = 2.0
+"""How long an idle worker gets to end by itself, and so to flush its output."""
 
 
 @contextmanager
@@ -39,29 +48,99 @@ def ignore_sigint_in_children() -> Iterator[None]:
 
 
 @contextmanager
-def process_pool(jobs: int) -> Iterator[ProcessPoolExecutor]:
+def process_pool(jobs: int) -> Iterator[Executor]:
     """Start a pool of `jobs` processes. They end with this process, whatever ends it, and print
-    nothing when they are interrupted.
+    nothing when they are interrupted. If one dies, unfinished tasks raise `BrokenProcessPool`.
     """
-    with ProcessPoolExecutor(jobs, initializer=_initialize) as pool:
+    pool = _Pool(jobs)
+    try:
         with ignore_sigint_in_children():
-            for started in [pool.submit(int) for _ in range(jobs)]:  # each may start a process
-                started.result()
+            for _ in range(jobs):
+                pool.add_worker()
+        yield pool
+        pool.finish()
+    finally:
+        pool.kill_workers()  # a task may take a minute, and its result is not needed
+        pool.close()
+
+
+class _Pool(ThreadPoolExecutor):
+    """Each thread passes its task to an idle process, and waits for the result.
+
+    Each process has a pipe of its own, which closes when it dies. The processes of a
+    `ProcessPoolExecutor` share their pipes and locks, so that pool waits forever if one is killed
+    while it holds a lock or has written half a result.
+    """
+
+    def __init__(self, jobs: int) -> None:
+        super().__init__(jobs)
+        self._workers: dict[Connection, Process] = {}
+        self._idle: SimpleQueue[Connection] = SimpleQueue()
+
+    def add_worker(self) -> None:
+        ours, theirs = Pipe()
+        with theirs:
+            process = Process(target=_serve, args=(theirs,))
+            process.start()
+        self._workers[ours] = process
+        self._idle.put(ours)
+
+    def submit(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:  # noqa: ANN401 - of any function
+        return super().submit(self._call_in_worker, partial(function, *args, **kwargs))
+
+    def _call_in_worker(self, call: Callable[[], object]) -> object:
+        task, pipe = pickle.dumps(call), self._idle.get()
         try:
-            yield pool
-        except BaseException:
-            for process in tuple(pool._processes.values()):
-                process.terminate()  # a task may take a minute, and its result is not needed
-            manager = vars(pool).get("_executor_manager_thread")
-            pool.shutdown(wait=False, cancel_futures=True)
-            if manager is not None:
-                manager.join(5)  # else Python's exit may write to a pipe that this thread closes
-            raise
+            pipe.send_bytes(task)
+            answer = pipe.recv_bytes()
+        except (EOFError, OSError):
+            self.kill_workers()
+            raise BrokenProcessPool from None
+        finally:
+            self._idle.put(pipe)
+        result, error = pickle.loads(answer)  # noqa: S301 - from our own process
+        if error is not None:
+            raise error
+        return result
+
+    def finish(self) -> None:
+        """Wait for all tasks, and then let the workers end."""
+        self.shutdown()
+        for pipe in self._workers:
+            with suppress(OSError):  # it has died
+                pipe.send_bytes(b"")
+        for process in self._workers.values():
+            process.join(EXIT_S)
+
+    def kill_workers(self) -> None:
+        for process in self._workers.values():
+            process.kill()
+
+    def close(self) -> None:
+        self.shutdown(cancel_futures=True)
+        for pipe, process in self._workers.items():
+            pipe.close()
+            process.join()
 
 
-def _initialize() -> None:
+def _serve(pipe: Connection) -> None:
+    """Run tasks until an empty one arrives, or the parent is gone."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     threading.Thread(target=_end_with_parent, daemon=True).start()
+    with suppress(EOFError, OSError):
+        while task := pipe.recv_bytes():
+            pipe.send_bytes(_answer(task))
+
+
+def _answer(task: bytes) -> bytes:
+    try:
+        return pickle.dumps((pickle.loads(task)(), None))  # noqa: S301 - from the parent
+    except BaseException as error:  # noqa: BLE001 - the parent raises it
+        traced = _ExceptionWithTraceback(error, error.__traceback__)  # type: ignore[arg-type] # it was raised
+        try:
+            return pickle.dumps((None, traced))
+        except Exception as other:  # noqa: BLE001 - a user's exception may hold anything
+            return pickle.dumps((None, other))
 
 
 def _end_with_parent() -> None:
