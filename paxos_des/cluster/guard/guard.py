@@ -34,7 +34,7 @@ from paxos_des.cluster.guard.frames import (
 from paxos_des.cluster.guard.node_output import NodeOutput
 from paxos_des.cluster.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.cluster.guard.watchdog import WATCHDOG, raise_in
-from paxos_des.errors import RunawayError, describe_calls
+from paxos_des.errors import LimitError, RunawayError, describe_calls
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.error_details import ErrorDetails, innermost_line
 from paxos_des.program_hooks import program_hooks
@@ -123,7 +123,9 @@ class Guard:
         self._forbidden.__exit__(None, None, None)
         finding, self._finding, self._unwinding, self._timer = self._finding, None, None, None
         if finding is None:
-            return False
+            is_recorded = type(error) is RunawayError and isinstance(error.__cause__, LimitError)
+            env.has_stopped |= is_recorded
+            return is_recorded
         if self._cluster.script is not None:
             self._cluster.script.refuse_own_storm()
         trace.add(ErrorEvent, env.now, *finding)

@@ -6,7 +6,7 @@ from types import FrameType
 
 import msgspec
 
-from paxos_des.errors import protocol_calls, stack_of, text_of_exception
+from paxos_des.errors import LimitError, protocol_calls, stack_of, text_of_exception
 
 
 class Line(msgspec.Struct, frozen=True):
@@ -40,6 +40,7 @@ def details_of(
     return ErrorDetails(
         exception=None if is_plain_assertion else type(error).__name__,
         line=innermost_line(stack_of(error), classes),
+        runaway=error.limit if isinstance(error, LimitError) else None,
         is_at_end=is_at_end,
         invariant=invariant,
     )

@@ -26,10 +26,10 @@ TYPE = "$type"
 SHARED, PART = "$shared", "$part"
 SHALLOW = 8
 """Up to this depth, a value is encoded as a tree without looking for shared parts."""
-_HEIGHT_MIN = SHALLOW + 3
+HEIGHT_MIN = SHALLOW + 3
 """The encoders do not count the levels of a leaf such as an enum. With this margin, they have
 noticed every value that is high enough for the compact form."""
-_GAIN_MIN = 16
+GAIN_MIN = 16
 """The compact form is used if the tree has this many times as many items."""
 _SORTED_BY_JSON_MAX = 1_000
 """Members of a set with more items are sorted by fingerprint, which needs no encoding."""
@@ -68,11 +68,11 @@ class SharedParts:
     def shortened(self, data: Any, *, always: bool = False) -> Any:
         """Return the compact form of a list or a dict if that pays, or else the data itself."""
         items, items_on_path = _count_items(data, {})
-        if items < _GAIN_MIN * items_on_path and not always:  # a quick test for a plain chain
+        if items < GAIN_MIN * items_on_path and not always:  # a quick test for a plain chain
             return data
         shape = self._shape_of(data)
         gain = shape.items / max(1, sum(map(len, self._distinct.values())))
-        if not (always or (shape.height >= _HEIGHT_MIN and gain >= _GAIN_MIN)):
+        if not (always or (shape.height >= HEIGHT_MIN and gain >= GAIN_MIN)):
             return data
         repeated = sorted(one for one, uses in self._uses.items() if uses > 1)
         numbers = {one: number for number, one in enumerate(repeated)}

@@ -30,15 +30,17 @@ FRAME_BYTES = 4
 WIRE_SIZE_MAX = 10**15
 
 
-def wire_size_of(value: Any, outer: tuple[int, ...] = ()) -> int:  # noqa: PLR0911 - one for each kind of data
-    """Return the `wire_size` of a message or of a part of it; without one, the sum of its parts."""
+def wire_size_of(value: Any, known: dict[int, int] | None = None) -> int:  # noqa: PLR0911 - one for each kind of data
+    """Return the `wire_size` of a message or of a part of it; without one, the sum of its parts.
+    `known` has the sizes of earlier parts by `id`, because very many paths may lead to one part.
+    """
     kind: Any = type(value)
     if kind is int:
         return max(NUMBER_BYTES, (int.bit_length(value) + 7) // 8)
     if kind is str and value.isascii():
         return len(value)
-    if kind is tuple:
-        return FRAME_BYTES + sum(map(wire_size_of, value, repeat(outer)))
+    if known and id(value) in known:
+        return known[id(value)]
     if _declares_size(kind) or (is_plain_class(kind) and "wire_size" in all_attributes(value)):
         return _declared_size(value)
     if value is None or kind is bool or isinstance(value, Enum):
@@ -47,10 +49,13 @@ def wire_size_of(value: Any, outer: tuple[int, ...] = ()) -> int:  # noqa: PLR09
         return len(value.encode(errors="surrogatepass") if isinstance(value, str) else value)
     if isinstance(value, Parcel):
         return wire_size_of(value.content)
-    parts = _parts_of(value)
-    if parts is None or id(value) in outer:  # a reference that closes a cycle counts as a number
+    parts = value if kind is tuple else _parts_of(value)
+    if parts is None:
         return getattr(value, "nbytes", None) or len(value) if is_array(kind) else NUMBER_BYTES
-    return FRAME_BYTES + sum(map(wire_size_of, parts, repeat((id(value), *outer))))
+    known = known or {}
+    known[id(value)] = NUMBER_BYTES  # a reference that closes a cycle counts as a number
+    size = known[id(value)] = FRAME_BYTES + sum(map(wire_size_of, parts, repeat(known)))
+    return size
 
 
 def _parts_of(value: Any) -> Iterable[Any] | None:

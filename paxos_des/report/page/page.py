@@ -100,8 +100,8 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
     page that cannot be made is no reason to lose what was found. `told` comes from
     `explanation_for_page`.
     """
-    if failure.violation.runaway == "event_limit":  # drawing a storm takes longer than finding it
-        return False
+    if failure.violation.runaway not in (None, "handler_cpu_limit"):
+        return False  # drawing a storm or a huge value takes longer than finding it
     try:
         run = failure.replay()
         check_size_of(run)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from simpy import Event, Interrupt, Process
 
-from paxos_des.errors import mismatch, refuse, short_repr
+from paxos_des.errors import LimitError, mismatch, refuse, short_repr
 from paxos_des.node import Node
 from paxos_des.node.runtime.porting_advice import wrong_yield
 from paxos_des.node.wait_events import WaitEvent
@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 
 YIELDS_MAX = 100_000
 """If a node's processes yield this often in one step, they are taken to loop forever."""
+STARTS_MAX = 50_000
+"""A process may not start another once a node's processes have run this often in one step."""
 
 
 class ProcessInfo(NamedTuple):
@@ -49,6 +51,9 @@ class EnvProcesses:
     def add(self, process: Process) -> None:
         """Take charge of a process that SimPy is about to start."""
         function = getattr(process._generator, "__name__", "process")
+        if len(self.resumed) > STARTS_MAX:
+            got = f"another process after {STARTS_MAX:,} at once; does {function} start itself?"
+            refuse(LimitError("process_starts", mismatch("env.process", "time to pass", got)))
         info = ProcessInfo(self._names.take(function), process._generator, is_adopted=False)
         self._wrap(process, info, function)
 

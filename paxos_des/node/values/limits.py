@@ -1,0 +1,172 @@
+"""The bounds on a value that a node sends, stores, emits, learns or replies with.
+
+A value that doubles at each step soon fills the memory, mostly later and elsewhere, when the trace
+is encoded. So each value is measured at the call that passes it, even if nothing is recorded.
+"""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections import deque
+from collections.abc import Callable, Collection
+from operator import attrgetter
+from typing import Any
+
+from paxos_des.errors import LimitError, mismatch, refuse
+from paxos_des.node.values.classes import SCALARS, FactsByClass, fields_of
+from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
+from paxos_des.node.values.objects import LAYOUTS, built_in_scalar, is_array, undeclared_attributes
+from paxos_des.node.values.shared_parts import GAIN_MIN, HEIGHT_MIN
+
+VALUE_BYTES_MAX = 32_000_000
+ITEM_BYTES = 32
+"""What each item counts, besides the length of a string. A million items take seconds to copy."""
+DIGITS_MAX = 4_300
+"""By default, Python refuses to print a longer integer."""
+DOUBLINGS_MAX = 100
+"""How often a value may have been doubled by sharing, as in `log = (log, [log])`: a level holds the
+same part twice, or nothing but deep parts. A block of a chain also has data of its own."""
+CHAIN_LEVELS_MAX = 800
+"""The encoders exceed Python's recursion limit not far above this."""
+
+_SHORT = 2**30 - 1  # Python compares such integers fastest
+_TOO_LONG = 10**DIGITS_MAX
+_SEQUENCES: set[type] = set()
+"""The classes met so far whose objects have only items, and so need no reader."""
+_KNOWN_MAX = 2**13
+_KNOWN: dict[int, tuple[int, object]] = {}
+"""By `id`, the sizes of parts that cannot change, each with the part itself to reserve its `id`."""
+
+
+def require_small(value: Any, where: str, seen: dict[int, int] | None = None) -> int:
+    """Return the size of a value's parts, with a shared part counted wherever it occurs.
+
+    `where` names the node's call. For a part of a value, `seen` has the sizes of the parts that
+    have been visited so far, by `id`.
+
+    Raises
+    ------
+    ValueError
+        If an integer has too many digits.
+    LimitError
+        If a whole value is too large.
+    """
+    parts = value if type(value) in _SEQUENCES else _PARTS[type(value)](value)
+    size, visited = ITEM_BYTES * len(parts), seen
+    for part in parts if size <= VALUE_BYTES_MAX else ():
+        kind = type(part)
+        if kind is str:
+            size += len(part)
+        elif (kind is int and -_SHORT < part < _SHORT) or part is None or kind is bool:
+            pass
+        elif known := _KNOWN.get(id(part)):
+            size += known[0]
+        elif kind in SCALARS:
+            size += _size_of_scalar(part, where)
+        else:
+            visited = visited or {}
+            size += _size_of_new(part, where, visited)
+    if size > VALUE_BYTES_MAX and seen is None and not _Survey(where).allows(value):
+        expected = f"at most {VALUE_BYTES_MAX:,} bytes, counting {ITEM_BYTES} for each item"
+        text = mismatch(where, expected, "more", "; does the value double at each step?")
+        refuse(LimitError("value_size", text))
+    return size
+
+
+def _size_of_new(part: object, where: str, seen: dict[int, int]) -> int:
+    address = id(part)
+    if address in seen:
+        return seen[address]
+    size = seen[address] = 0  # for a reference that closes a cycle
+    try:
+        size = seen[address] = require_small(part, where, seen)
+        is_constant = IS_CONSTANT[type(part)](part)
+    except RecursionError:  # copying decides how deep a value may be
+        return size
+    if is_constant:
+        if len(_KNOWN) >= _KNOWN_MAX:
+            _KNOWN.clear()
+        _KNOWN[address] = size, part
+    return size
+
+
+def _size_of_scalar(value: object, where: str) -> int:
+    if type(value) is not int:
+        return len(value) if isinstance(value, (str, bytes)) else 0
+    if abs(value) >= _TOO_LONG:
+        expected = f"an integer of at most {DIGITS_MAX:,} digits: convert it with to_bytes"
+        refuse(ValueError(mismatch(where, expected, f"one of {value.bit_length():,} bits")))
+    return value.bit_length() // 8
+
+
+class _Survey:
+    """Measures a value with each shared part counted once.
+
+    A chain of blocks that refer to their parents both directly and through a certificate is too
+    large as a tree, but a trace has a compact form for it: see `shared_parts`.
+    """
+
+    def __init__(self, where: str) -> None:
+        self._where = where
+        self._heights: dict[int, int] = {}
+        self._size = self._doublings = 0
+
+    def allows(self, value: object) -> bool:
+        """Return whether a value gets the compact form, and is small in that form."""
+        try:
+            return HEIGHT_MIN < self._height_of(value) <= CHAIN_LEVELS_MAX and self._is_small()
+        except RecursionError:
+            return False
+
+    def _is_small(self) -> bool:
+        return GAIN_MIN * self._size <= VALUE_BYTES_MAX and self._doublings <= DOUBLINGS_MAX
+
+    def _height_of(self, value: object) -> int:
+        heights, parts = self._heights, _PARTS[type(value)](value)
+        height = heights[id(value)] = 0
+        self._size += ITEM_BYTES * len(parts)
+        deep_parts = []
+        for part in parts if self._is_small() else ():
+            if type(part) in SCALARS:
+                self._size += _size_of_scalar(part, self._where)
+                continue
+            below = heights[id(part)] if id(part) in heights else self._height_of(part)
+            height = max(height, below)
+            if below > HEIGHT_MIN:
+                deep_parts.append(id(part))
+        if len(set(deep_parts)) < len(deep_parts) or 1 < len(deep_parts) == len(parts):
+            self._doublings += 1
+        heights[id(value)] = height + 1
+        return height + 1
+
+
+def _reader_of_parts(kind: Any) -> Callable[[Any], Collection[object]]:
+    """Return a function that lists the items, fields and attributes of a class's objects."""
+    names, layout = fields_of(kind)[0] or (), LAYOUTS[kind]
+    if kind in CONSTANT_STRUCTS:
+        return lambda _: ()
+    if kind in SCALARS:
+        return lambda value: (value,)
+    if kind is list or (issubclass(kind, tuple) and not layout.is_open):
+        _SEQUENCES.add(kind)
+        return tuple
+    if names and (layout.is_defined_by_fields or not layout.is_open):
+        fields = attrgetter(*names)
+        return fields if len(names) > 1 else lambda value: (fields(value),)
+    if kind is dict:
+        return lambda value: (*value, *value.values())
+    return lambda value: (*_content_of(value, names), *undeclared_attributes(value).values())
+
+
+def _content_of(value: Any, names: tuple[str, ...]) -> Collection[object]:
+    if isinstance(value, dict):
+        return *dict.keys(value), *dict.values(value)
+    if isinstance(value, (tuple, list, deque, set, frozenset)):
+        return value
+    if is_array(type(value)):
+        return (bytes(value),) if type(value) is bytearray else range(value.size)
+    if (scalar := built_in_scalar(value)) is not None:
+        return (scalar,)
+    return [getattr(value, name) for name in names]
+
+
+_PARTS = FactsByClass(_reader_of_parts)
