@@ -29,7 +29,7 @@ def draw_overview(drawing: Drawing, overview: Overview, violation_us: int | None
 
 def _node_rows(overview: Overview) -> Iterator[tuple[str, list[Span]]]:
     """Yield the name and the spans of each row. Nodes of a group without any share a row."""
-    spans: dict[NodeId, list[Span]] = {node: [] for node, _ in overview.cut_off}
+    spans: dict[NodeId, list[Span]] = {node: [] for node in overview.cut_off}
     for span in overview.of_nodes:
         spans.setdefault(span.who, []).append(span)
     groups: defaultdict[str, list[NodeId]] = defaultdict(list)
@@ -100,7 +100,7 @@ class _RunChart:
             self._bar(span, (f"{span.state} {span.when}", span.state), above)
         drawing.y += LINE
         stripes = [span for span in spans if span.state not in _COLOURS]
-        stripes += [span for node, span in self.overview.cut_off if node == name]
+        stripes += self.overview.cut_off.get(name, [])
         for span in stripes:
             drawing.box(*self._ends(span), drawing.y - 1, _STRIPE, _colour(span), _title(span))
         drawing.y += 2 * _STRIPE if stripes else 0

@@ -52,7 +52,7 @@ class StepWords:
             command = exchange.request["command"]
             self._commands[command[0], command[1]] = command
         self._texts: dict[tuple[int, int], tuple[str, object]] = {}  # each keeps its `id` in use
-        self._parts: KnownTexts = {}
+        self._parts = KnownTexts()
         self._losses = defaultdict[tuple[int, NodeId], list[str]](list)
         for row in story.rows:
             entry = row.entries[0]

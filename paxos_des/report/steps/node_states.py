@@ -2,6 +2,7 @@
 
 # ruff: noqa: ANN401 - data of any protocol
 
+from collections import defaultdict
 from math import inf
 from types import FrameType
 from typing import Any, NamedTuple
@@ -10,6 +11,7 @@ from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.report.snapshots import (
     ABSENT,
+    Blocks,
     Copier,
     FieldName,
     Places,
@@ -49,9 +51,9 @@ class NodeState(NamedTuple):
         return frozenset(ended)
 
 
-def copier_for(node: Node, items_max: float = inf) -> Copier:
+def copier_for(node: Node, items_max: float = inf, blocks: Blocks | None = None) -> Copier:
     package = type(node).__module__.partition(".")[0]
-    return Copier(has_private=True, items_max=items_max, package=package)
+    return Copier(has_private=True, items_max=items_max, package=package, blocks=blocks)
 
 
 class NodeStates:
@@ -60,13 +62,15 @@ class NodeStates:
     def __init__(self) -> None:
         self._last: dict[NodeId, NodeState] = {}
         self._current: set[NodeId] = set()
+        self._blocks = defaultdict[tuple[NodeId, float], Blocks](dict)  # by node and `items_max`
 
     def of(self, node: Node, items_max: float = inf) -> NodeState:
         last = self._last.get(node.name)
         is_current = node.name in self._current
         if is_current and last and last.node is node and last.items_max >= items_max:
             return last
-        frames, copier = process_frames(node), copier_for(node, items_max)
+        frames = process_frames(node)
+        copier = copier_for(node, items_max, self._blocks[node.name, items_max])
         earlier = last.values if last else {}
         copies = copier.copy_attributes(node_attributes(node), earlier)
         # A variable for a part of an attribute adds nothing.

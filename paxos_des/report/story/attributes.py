@@ -11,7 +11,7 @@ from paxos_des.names import NodeId, group_of
 from paxos_des.node import Node
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.program_hooks import ThreadState, program_hooks
-from paxos_des.report.differences import updates_between
+from paxos_des.report.differences import describe_update, updates_between
 from paxos_des.report.snapshots import (
     ELSEWHERE,
     Copier,
@@ -23,7 +23,7 @@ from paxos_des.report.snapshots import (
 )
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.steps.node_states import Attributes, NodeState
-from paxos_des.report.story.recorder import STATUS, AttributeChange, Line, Recorder
+from paxos_des.report.story.recorder import STATUS, AttributeChange, Line, Recorder, trimmed
 from paxos_des.report.value_text import KnownTexts, describe_data
 
 
@@ -49,7 +49,7 @@ class AttributeRecorder(Recorder):
         self.differences = []
         self._last: dict[NodeId, tuple[Node, dict[str, _Attribute]]] = {}
         self._snapshots: dict[NodeId, NodeState] = {}
-        self._texts: KnownTexts = {}
+        self._texts = defaultdict[frozenset[str], KnownTexts](KnownTexts)  # by the named words
         self._file_changes: defaultdict[NodeId, list[str]] = defaultdict(list)  # not yet told
 
     def watch(self, cluster: Cluster) -> None:
@@ -76,8 +76,10 @@ class AttributeRecorder(Recorder):
             if not is_restart:
                 updates = [one for one in updates if not one.path[0].startswith("/")]
             if updates or remarks or is_restart:
+                texts = [describe_update(one, self._describe) for one in updates] + remarks
+                updates = list(map(trimmed, updates))
                 self.differences.append(
-                    AttributeChange(self._since, node.name, updates, remarks, is_restart)
+                    AttributeChange(self._since, node.name, updates, remarks, is_restart, texts)
                 )
         # Collections would push terms and roles out of view, and local variables would push both.
         shown = [part for name, one in new.items() for part in self._parts(name, one)]
@@ -138,6 +140,10 @@ class AttributeRecorder(Recorder):
             return _Attribute(copy, old.text)
         if copy is None or (isinstance(copy, Collection) and not copy):
             return _Attribute(copy)
-        if len(self._texts) > _TEXTS_MAX:
-            self._texts.clear()
-        return _Attribute(copy, describe_data(copy, named=self.named, known=self._texts))
+        return _Attribute(copy, self._describe(copy, self.named))
+
+    def _describe(self, value: object, named: frozenset[str] = frozenset()) -> str:
+        known = self._texts[named]
+        if len(known.texts) > _TEXTS_MAX:
+            known = self._texts[named] = KnownTexts()
+        return describe_data(value, named=named, known=known)

@@ -16,8 +16,9 @@ from paxos_des.node import Node
 from paxos_des.node.runtime.client import Client
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.program_hooks import ThreadState
-from paxos_des.report.differences import Update, describe_update
+from paxos_des.report.differences import Update
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder
+from paxos_des.report.steps.node_states import OUTLINE_ITEMS_MAX
 from paxos_des.sim.choices import ChoiceKey
 from paxos_des.sim.events import (
     CONTINUES,
@@ -49,10 +50,20 @@ class AttributeChange(NamedTuple):
     remarks: list[str]  # on the files and threads of a `Program`
     is_restart: bool
     """Whether it compares a new life with the end of the one before."""
+    texts: list[str]
+    """The updates in words, and then the remarks."""
 
-    @property
-    def texts(self) -> list[str]:
-        return [*map(describe_update, self.updates), *self.remarks]
+
+def trimmed(update: Update) -> Update:
+    """Drop the unchanged items of a long list or set. Otherwise, a run would keep a copy of a log
+    for each of its entries.
+    """
+    old, new = update.old, update.new
+    if type(old) is not type(new) or type(old) not in (list, frozenset):
+        return update
+    if len(old) <= OUTLINE_ITEMS_MAX:
+        return update
+    return Update(update.path, *(update.rests if type(old) is list else (old - new, new - old)))
 
 
 class StateChange(NamedTuple):
