@@ -65,8 +65,8 @@ class RecordedRun(Run):
     def _explanation(self) -> Explanation:
         return Explanation(self.head, story=self.story, diagnosis=self.head[1:])
 
-    def timeline(self, path: str | Path, *, command: str = "") -> None:
-        page = page_of(self, self._title, command, self._explanation)
+    def timeline(self, path: str | Path, *, command: str = "", inspect: str = "") -> None:
+        page = page_of(self, self._title, command, self._explanation, inspect)
         write_text(output_path(path, "html"), page)
 
     def picture(self, path: str | Path | None = None) -> Picture:

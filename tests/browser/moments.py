@@ -89,6 +89,7 @@ class Moments:
 
     def _ask(self, cluster: Cluster) -> None:
         recorder = self._view.recorder(has_all_checks=False)  # a new one knows no earlier moment
+        recorder._machines = cluster.machines
         self._answers[cluster.trace.events] = {
             (name, slot): lines
             for name, machine in cluster.machines.items()

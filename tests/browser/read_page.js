@@ -16,9 +16,9 @@
   const top = Math.max(0, document.querySelector("#lanes").getBoundingClientRect().bottom);
   const bottom = document.querySelector("#diagram").getBoundingClientRect().bottom;
   return JSON.stringify({
-    event: cursor,
+    event: view.event,
     last: run.size - 1,
-    slot: focus,
+    slot: view.slot === null ? null : Number(view.slot),
     lanes: all("#lanes > div").map((lane) => ({
       node: lane.title,
       lines: all(".line", lane).map(inFull),

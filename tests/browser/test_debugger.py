@@ -75,7 +75,20 @@ def test_a_step_that_a_long_run_leaves_out_says_how_to_open_it(open_page):
     page = open_page(cached_page_of(of_preset("2009", seed=0, requests=40)))
     page.evaluate(f"location.hash = 'step-{OPENED_MAX + 1}'")
 
-    expect(page.locator("#cause-of-step")).to_contain_text(f"show --step {OPENED_MAX + 1}")
+    expect(page.locator("#debugger code")).to_have_text(
+        f"print(run.explain(step={OPENED_MAX + 1}))"
+    )
+    assert page.locator("#debugger").bounding_box()["height"] < 100
+
+    page.evaluate("location.hash = 'step-99999'")
+    expect(page.locator("#cause-of-step")).to_contain_text("This run has no step #99999")
+
+
+def test_a_step_without_code_has_the_command_that_shows_it(open_page):
+    page = open_page(cached_page_of(of_preset("2009", seed=0, requests=40), inspect="show it"))
+    page.evaluate(f"location.hash = 'step-{OPENED_MAX + 1}'")
+
+    expect(page.locator("#debugger code")).to_have_text(f"show it --step {OPENED_MAX + 1}")
 
 
 class Marked(Node):

@@ -111,7 +111,7 @@ def test_keys_move_through_the_run(open_page: Callable[..., Page]) -> None:
     moments = []
     for key in ("Home", "ArrowRight", "ArrowDown", "ArrowUp", "ArrowLeft", "End", "ArrowLeft"):
         page.keyboard.press(key)
-        moments.append(page.evaluate("cursor"))
+        moments.append(page.evaluate("view.event"))
 
     last = page.evaluate("run.size") - 1
     assert moments == [0, 1, 2, 1, 0, last, last - 1]
@@ -126,7 +126,7 @@ def test_space_plays_up_to_the_last_event_and_stops(open_page: Callable[..., Pag
 
     expect(page.locator("#play")).to_have_text("Stop")
     expect(page.locator("#play")).to_have_text("Play")
-    assert page.evaluate("cursor") == page.evaluate("run.size") - 1
+    assert page.evaluate("view.event") == page.evaluate("run.size") - 1
 
 
 def test_an_arrow_key_brings_the_diagram_into_the_window(open_page):

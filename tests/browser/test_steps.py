@@ -44,7 +44,7 @@ def test_each_moment_shows_what_the_nodes_knew(name, open_page, monkeypatch):
     monkeypatch.setattr(opened_steps, "_WORK_MAX", WORK_MAX)
     run = RUNS[name]()
     page = open_page(page_of(run))
-    slots = [int(slot) for slot in page.evaluate("Object.keys(run.slots)")]
+    slots = [int(slot) for slot in page.evaluate("[...run.slots.keys()]")]
 
     walk(page, Moments(run, slots), slots, STEPS)
 
@@ -75,7 +75,7 @@ def walk(page: Page, moments: Moments, slots: Sequence[int], steps: int) -> None
     dice = Random(steps, "steps")
     seen = set()
     shown = read(page)
-    first_slot = shown["slot"]
+    first_slot = page.evaluate("run.focus && Number(run.focus)")
     for _ in range(steps):
         is_expected = take_step(page, dice, shown, slots)
         shown = read(page)

@@ -84,6 +84,7 @@ def test_a_notebook_shows_the_page_in_a_frame(open_page: Callable[..., Page]) ->
     frame = page.frame_locator("iframe")
     expect(frame.locator("#head")).to_contain_text("agreement is violated")
     frame.locator("#first").click()
-    expect(frame.locator("#rows .here")).to_have_count(0)
+    expect(frame.locator("#rows .row").first).to_have_class("row event here")
     frame.locator("#next").click()
+    expect(frame.locator("#rows .row").first).not_to_have_class("row event here")
     expect(frame.locator("#rows .here")).to_have_count(1)

@@ -11,6 +11,7 @@ from experiments.detection.proofs import Proof
 from experiments.simpy_paxos import Acceptor
 
 _GUIDE = getsourcefile(Acceptor), "acceptor={}:Acceptor,leader={}:Leader"
+_STARTER = "../paxos_des/cli/starter/multi.py.template", _GUIDE[1]
 _FAST_PAXOS = "own_protocols/fast_paxos.py", "{}:Member"
 _NO_DISK = 'self.storage.map("slots")', "{}"
 _SEND, _PROMISE = "self.send(self.acceptors, message)", 'self.storage["promised"] = '
@@ -28,6 +29,7 @@ _PLANTED = {
         (_PROMISE, f"{_PROMISE}promised if type(message) is Accept else "),
     ),
     "ballot-not-stored": (*_GUIDE, (' = self.storage["ballot"] = ', " = ")),
+    "starter-lowest-vote": (*_STARTER, ("max(candidates,", "min(candidates,")),
     "minority": (*_GUIDE, ("len(replies) > len(", "len(replies) >= len(")),
     "guide": (*_GUIDE, ("vote.slot >= m", "vote.slot > m")),
     "own-votes": (

@@ -13,12 +13,13 @@ from typing import Any
 
 import pytest
 from report.odd_nodes import Greeter, Idle, Odd
+from report.shrunk_runs import shrunk_run
 from shell import in_process
 
-from paxos_des import Scenario, simulate
+from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.paxos.mutants.mutant import schedule_path
-from paxos_des.report.page.page import page_of, tell
+from paxos_des.report.page.page import _outcome, page_of, tell
 from paxos_des.report.story.story import Story
 from paxos_des.search.failures import Failure
 from paxos_des.sim.describe import format_duration
@@ -150,6 +151,36 @@ def test_any_attribute_of_a_node_can_be_shown() -> None:
     assert f"chain = {'Link(before=' * 8}…{')' * 8}" in state
     assert "stubborn = <Stubborn: ValueError>" not in state  # it never changes
     assert any("seen = {500 items}" in part for part in state)
+
+
+class Greeted(Node):
+    def on_start(self):
+        self.send(self.peers, "hello")
+
+    def on_message(self, _, message):
+        self.storage["greeting"] = message
+
+
+def test_a_value_that_all_nodes_store_once_is_shown():
+    states = tell(simulate(Scenario(protocol=Greeted, nodes=2))).states
+
+    assert states["node-0", None][-1][1] == ("storage['greeting'] = 'hello'",)
+
+
+def test_the_diagram_of_a_slot_has_the_responses_that_the_steps_of_the_summary_send():
+    data = data_of(page_of(shrunk_run("starter-lowest-vote")))
+    run = data["runs"][0]
+    last = run["ofViolatedSlot"][-8:]
+
+    senders = [run["peer"][row] for row in last if data["texts"][run["label"][row]] == ["Promise"]]
+    assert [data["nodes"][one][0] for one in senders] == ["acceptor-0", "acceptor-1"]
+
+
+def test_a_what_if_says_so_if_nothing_is_chosen():
+    failing = tell(failure_of("volatile-vote").replay())
+    stuck = simulate("duel", failed_acceptors=2, horizon="10ms")
+
+    assert _outcome(tell(stuck), failing) == (", but nothing is chosen in slot 0 by 10 ms",)
 
 
 def test_the_message_that_caused_an_exception_is_shown() -> None:

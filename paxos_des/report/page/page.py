@@ -12,7 +12,7 @@ In the ballot table, promises that cover all slots appear only for the slot that
 
 A report includes the code of the counterexample and of up to 300 other steps: the last ones before
 the violation, or the first ones of a passing run. It includes fewer if the run is long or the nodes
-hold a lot of data. Use `show --step` for the rest.
+hold a lot of data. For the rest, it gives the `show --step` command.
 """
 
 import gc
@@ -33,7 +33,7 @@ from paxos_des.cluster.run import Run
 from paxos_des.errors import printable, raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot
-from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.node.runtime.logs import describe_slot, slot_from_json
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
@@ -41,7 +41,13 @@ from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.explanation.moments import without_repeated_effects
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
-from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
+from paxos_des.report.page.opened_steps import (
+    START_ROW,
+    attention_for_page,
+    deltas,
+    first_row_of,
+    opened_steps,
+)
 from paxos_des.report.page.size_limit import check_report_size
 from paxos_des.report.page.still import still_of
 from paxos_des.report.picture import picture_of, title_of
@@ -52,14 +58,19 @@ from paxos_des.report.timeline import TimelineEvent, first_difference, signs_of
 from paxos_des.report.value_text import Text, ValueText, as_json, format_value
 from paxos_des.report.view import view_of
 from paxos_des.scenario.protocol.history import FORGOTTEN
+from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.shell_commands import replay_as_found
+from paxos_des.search.failures.shell_commands import opener, replay_as_found, without_folders
+from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import write_text
 from paxos_des.support.time_limit import TimeIsUp
 
+SCRIPTS = (
+    "data", "text", "view", "headline", "timeline", "slots", "steps", "lanes", "diagram",
+    "debugger", "controls",
+)  # fmt: skip
 COMPRESSION = 6
 ALTERNATIVES_MAX = 40
-MAPPED_SLOTS_MAX = 1_000_000
 EVENTS_IN_NOTEBOOK = 5_000
 EVENTS_IN_PICTURE = 300_000
 """A notebook shows the page of a run up to the first size, and its picture up to the second."""
@@ -71,13 +82,16 @@ ROWS_OF_ALTERNATIVES = 12_000
 """Nor if they would have more rows together: they would take many seconds."""
 
 
-def write_page(run: Run, path: str | Path, title: str | None = None, command: str = "") -> None:
+def write_page(
+    run: Run, path: str | Path, title: str | None = None, command: str = "", inspect: str = ""
+) -> None:
     """Write the page of a run to a file. The default title is the scenario with its protocol and
-    seed. `command` repeats the failure that the run shows.
+    seed. `command` repeats the failure that the run shows, and `inspect` shows any step of
+    the run if `--step N` is added to it.
 
     A file that cannot be written and a run that is too long are a FailureError.
     """
-    write_text(Path(path), page_of(run, title, command))
+    write_text(Path(path), page_of(run, title, command, inspect=inspect))
 
 
 def check_size_of(run: Run) -> None:
@@ -105,8 +119,9 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
     try:
         run = failure.replay()
         check_size_of(run)
-        page = page_of(run, None, replay_as_found(failure, file, is_shared=True), told)
-        write_text(file.with_suffix(".html"), page)
+        command = replay_as_found(failure, file, is_shared=True)
+        inspect = opener(failure, file)(is_shared=True)
+        write_text(file.with_suffix(".html"), page_of(run, None, command, told, inspect))
     except (Exception, TimeIsUp) as error:  # noqa: BLE001 - see above
         raise_if_from_outside(error)
         return False
@@ -114,14 +129,19 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
 
 
 def page_of(
-    run: Run, title: str | None = None, command: str = "", told: Explanation | None = None
+    run: Run,
+    title: str | None = None,
+    command: str = "",
+    told: Explanation | None = None,
+    inspect: str = "",
 ) -> str:
     """Return the page of a run as HTML. The run is simulated again, unless `told` has its story."""
-    return _page_and_still(run, title_of(run) if title is None else title, command, told)[0]
+    title = title_of(run) if title is None else title
+    return _page_and_still(run, title, command, told, inspect)[0]
 
 
 def _page_and_still(
-    run: Run, title: str, command: str = "", told: Explanation | None = None
+    run: Run, title: str, command: str = "", told: Explanation | None = None, inspect: str = ""
 ) -> tuple[str, str]:
     is_collecting = gc.isenabled()
     gc.disable()  # it would look at a million objects that all stay in use
@@ -132,8 +152,9 @@ def _page_and_still(
             told = explanation_of(run, story if is_same else None)
         document = _Encoder().document(title, run, story, told)
         document["steps"] = opened_steps(run, story, told if is_same else None)
+        document["inspect"] = without_folders(inspect)
         document["style"] = _code_of("page.css")
-        document["script"] = "".join(map(_code_of, ("page.js", "charts.js", "debugger.js")))
+        document["script"] = "".join(_code_of(f"{name}.js") for name in SCRIPTS)
         data = msgspec.json.encode(document)
     finally:
         if is_collecting:
@@ -260,14 +281,22 @@ class _Encoder:
         elif broken is not None:
             head = broken.text
         elif failing is not None and failing.run.first_violation is not None:
-            head = (f"{failing.run.first_violation.check} holds here", *_learned(story), ".")
+            head = (
+                f"{failing.run.first_violation.check} holds here",
+                *_outcome(story, failing),
+                ".",
+            )
+        start = broken.row if differs < 0 and broken is not None else differs
+        slots = _rows_of_slots(story)
+        if start < 0:
+            start = slots.get(story.focus, [0])[-1]
         return {
             "head": self.text(head),
             "first": None if first is None else [first.row, self.text(first.text)],
             "charts": [[width, *_charts(story, width)] for width in CHART_WIDTHS],
             "without": without,
             "violated": violation is not None,
-            "start": broken.row if differs < 0 and broken is not None else max(differs, 0),
+            "start": start,
             "focus": _slot_name(story.focus),
             "time": deltas(row.at_us for row in rows),
             "node": [self.nodes[row.node] for row in rows],
@@ -278,20 +307,14 @@ class _Encoder:
             **dict(zip(("label", "text", "slot", "value"), happened, strict=False)),
             "led": deltas(story.led),
             "steps": [self._step(one) for one in steps],
-            "slots": {
-                str(_slot_name(slot)): deltas(story.slots[slot])
-                for slot in sorted(story.slots, key=slot_order)
-            },
+            "slots": {_slot_name(slot): deltas(rows) for slot, rows in slots.items()},
             "elections": {name: deltas(found) for name, found in story.elections.items()},
-            "tables": {
-                "" if slot is None else str(_slot_name(slot)): self._table(story, slot)
-                for slot in story.tables
-            },
+            "tables": {_slot_name(slot) or "": self._table(story, slot) for slot in story.tables},
             "states": self._states(story),
         }
 
     def _step(self, step: Step) -> list[Any]:
-        return [step.row, step.kind, self.text(step.text), _slot_name(step.slot),
+        return [_row_of(step), step.kind, self.text(step.text), _slot_name(step.slot),
                 self.alternatives.get(-1 if step.override is None else step.override)]  # fmt: skip
 
     def _summary(self, told: Explanation, story: Story) -> list[list[Any]]:
@@ -299,6 +322,7 @@ class _Encoder:
         highlighted lines of each. A violation gets its own item unless it happens in one of them.
         """
         violations = {step.row: step for step in story.steps if step.kind.endswith("broken")}
+        overrides = {step.override: step for step in story.steps if step.override is not None}
         items: list[list[Any]] = []
         for moment in without_repeated_effects(told.moments):
             kind, number = ("call", moment.call.number) if moment.call else ("fault", 0)
@@ -310,7 +334,12 @@ class _Encoder:
                 parts.insert(0, (start.lstrip(), ""))
                 lines.append([(with_unbreakable_values(text), style) for text, style in parts])
             alternative = self.alternatives.get(-1 if moment.override is None else moment.override)
-            items.append([moment.row, kind, None, None, alternative, number, lines])
+            row = first_row_of(moment.call, story) if moment.call else moment.row
+            if (
+                moment.override is not None
+            ):  # a delay is listed at the sending, but shows on arrival
+                row = _row_of(overrides[moment.override])
+            items.append([row, kind, None, None, alternative, number, lines])
         waiting = [step for step in story.steps if step.kind == "waiting"]
         for step in (*violations.values(), *waiting):
             insort(items, self._step(step), key=lambda item: item[0])
@@ -384,20 +413,48 @@ _NOT_REPRODUCIBLE = (
 )
 
 
-def _slot_name(slot: object) -> int | str | None:
-    """Return a slot as a number, or as words if it cannot have a place in the page's map."""
-    if slot is None or (isinstance(slot, int) and 0 <= slot < MAPPED_SLOTS_MAX):
-        return slot
-    return describe_slot(slot).removeprefix("slot ")
+def _slot_name(slot: object) -> str | None:
+    if slot is None:
+        return None
+    return str(slot) if isinstance(slot, int) else describe_slot(slot).removeprefix("slot ")
+
+
+def _row_of(step: Step) -> int:
+    """Return the row of a step. An override that is used while the nodes start may have none."""
+    return START_ROW if (step.kind, step.at_us) == ("override", 0) else step.row
+
+
+def _rows_of_slots(story: Story) -> dict[object, list[int]]:
+    """Return the rows about each slot. The story has only the votes of a custom protocol."""
+    rows: dict[object, set[int]] = {slot: set(found) for slot, found in story.slots.items()}
+    named: list[tuple[int, object]] = [(step.row, step.slot) for step in story.steps]
+    for number, row in enumerate(() if story.reader.voters or not rows else story.rows):
+        holders = row.message, *(entry for entry in row.entries if entry["event"] == "learn")
+        named += [(number, one.get("slot")) for one in holders if isinstance(one, dict)]
+    for number, slot in named:
+        if isinstance(slot, int | str | tuple) and slot in rows:
+            rows[slot].add(number)
+    return {slot: sorted(rows[slot]) for slot in sorted(rows, key=slot_order) if rows[slot]}
 
 
 def _rows_of_violated_slot(told: Explanation, story: Story) -> set[int]:
-    """Return the rows of a summary, and those of a custom protocol's messages for its slot."""
-    rows = {moment.row for moment in told.moments} | set(map(story.row_of, story.evidence))
+    """Return the rows of a summary and of the responses that its steps send, and those of a custom
+    protocol's messages for its slot.
+    """
+    rows = {moment.row for moment in told.moments if moment.override not in story.delayed}
+    rows.update(map(story.row_of, story.evidence))
+    calls = [moment.call for moment in told.moments if moment.call]
+    responses = {
+        sent.index
+        for call in calls
+        for sent in call.sent
+        if call.source and sent.to == (call.source.node,)
+    }
+    rows.update(step.row for step in story.steps if step.override in story.delayed)
     rows.update(step.row for step in story.steps if step.kind.endswith("broken"))
     slot_steps = told.found and told.found.slot_steps
-    for call in story.recorder.calls if slot_steps else ():
-        if slot_steps and slot_steps.is_for_slot(call.message_id):
+    for call in story.recorder.calls:
+        if call.message_id in responses or (slot_steps and slot_steps.is_for_slot(call.message_id)):
             rows.add(story.row_of(call.event))
     return rows
 
@@ -429,15 +486,28 @@ def _alternatives(run: Run, story: Story) -> Iterator[tuple[int, Story]]:
         yield number, other
 
 
-def _learned(story: Story) -> Text:
-    """Return what all have learned in the slot that is shown, if they have learned the same."""
-    slot = story.focus
+def _outcome(story: Story, failing: Story) -> Text:
+    """Return what becomes of the violation's slot in a run without one of the overrides."""
+    slot = failing.violated_slot if failing.slot is None else failing.slot
+    if slot is None:
+        overview = story.overview
+        asked = pluralize(len(overview.exchanges), "request")
+        return (f", with {len(overview.answered_us)} of {asked} answered",) * bool(
+            overview.exchanges
+        )
     found: list[object] = []
     for history in story.run._histories.values():
         value = history[slot] if type(slot) is int and 0 <= slot < len(history) else None
         if value not in (None, FORGOTTEN, *found):
             found.append(value)
-    if len(found) != 1:
+    where = describe_slot(slot)
+    if len(found) == 1:
+        return f": everyone who learned {where} learned ", format_value(as_json(found[0]))
+    chosen = story.tables[slot].chosen if slot in story.tables else []
+    if chosen:
+        return ": ", format_value(chosen[0][2]), f" is chosen in {where}"
+    learned = (entry["slot"] for entry in story.entries if entry["event"] == "learn")
+    if found or slot in map(slot_from_json, learned):
         return ()
-    text = format_value(as_json(found[0]))
-    return f": everyone who learned slot {slot} learned ", text
+    end = format_duration(story.overview.end_us)
+    return (f", but nothing is chosen in {where} by {end}",)

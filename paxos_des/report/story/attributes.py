@@ -23,7 +23,7 @@ from paxos_des.report.snapshots import (
 )
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.steps.node_states import Attributes, NodeState
-from paxos_des.report.story.recorder import STATUS, AttributeChange, Line, Recorder, trimmed
+from paxos_des.report.story.recorder import AttributeChange, Line, Recorder, trimmed
 from paxos_des.report.value_text import KnownTexts, describe_data
 
 
@@ -51,6 +51,8 @@ class AttributeRecorder(Recorder):
         self._snapshots: dict[NodeId, NodeState] = {}
         self._texts = defaultdict[frozenset[str], KnownTexts](KnownTexts)  # by the named words
         self._file_changes: defaultdict[NodeId, list[str]] = defaultdict(list)  # not yet told
+        self._constant: dict[str, set[str]] = {}  # by group: the lines of every state so far
+        self._varying: set[str] = set()
 
     def watch(self, cluster: Cluster) -> None:
         super().watch(cluster)
@@ -85,6 +87,8 @@ class AttributeRecorder(Recorder):
         shown = [part for name, one in new.items() for part in self._parts(name, one)]
         shown.sort(key=lambda it: (is_variable(it[0]), isinstance(it[1].value, _COLLECTIONS)))
         lines = [f"{name} = {one.text}" for name, one in shown if one.text and name[0] != "_"]
+        if self._machines[node.name]._has_started:
+            self._note_lines(group_of(node.name), set(lines))
         return tuple((line, None) for line in (*lines, *map(str, threads)))
 
     def _parts(self, name: str, attribute: _Attribute) -> list[tuple[str, _Attribute]]:
@@ -121,19 +125,14 @@ class AttributeRecorder(Recorder):
         self.stalls += [(self._since, node, one) for one in now if one not in before]
         return [f"{one.subject} continues" for one in before if one not in now]
 
+    def _note_lines(self, group: str, lines: set[str]) -> None:
+        constant = self._constant.setdefault(group, lines)
+        self._varying |= constant ^ lines
+        constant &= lines
+
     def constant_lines(self) -> frozenset[str]:
-        """Return what all nodes of a group know all the time, except where their threads are."""
-        states = defaultdict[str, list[set[str]]](list)
-        for change in self.changes:
-            lines = {words for words, _ in change.lines if not words.startswith("thread ")}
-            lines.difference_update(STATUS.values())  # a node that is down has no attributes
-            if lines and group_of(change.node) != "client":
-                states[group_of(change.node)].append(lines)
-        constant, varying = set[str](), set[str]()
-        for of_group in states.values():
-            constant |= (common := set.intersection(*of_group))
-            varying |= set.union(*of_group) - common
-        return frozenset(constant - varying)
+        """Return what all nodes of a group know from their start on."""
+        return frozenset[str]().union(*self._constant.values()) - self._varying
 
     def _read(self, copy: object, old: _Attribute) -> _Attribute:
         if is_same(copy, old.value):

@@ -1,0 +1,108 @@
+// The buttons, dropdowns and keys, and the start of the page.
+
+const PLAY_MS = 700;
+
+let playTimer = null;
+
+function stopPlaying() {
+  clearTimeout(playTimer);
+  playTimer = null;
+  byId("play").textContent = "Play";
+}
+
+function drawControls() {
+  for (const [id, choices, chosen] of [["mode", filtersFor(view.slot), view.show], ["choose-steps", listsFor(view.slot), view.list]]) {
+    if (isOutdated(id, ...choices)) byId(id).replaceChildren(...[...choices].map(([value, text]) => new Option(text, value)));
+    byId(id).value = chosen;
+  }
+  byId("choose-steps").hidden = byId("choose-steps").length < 2;
+}
+
+/** Go to the next event that the diagram shows, or to the one before. */
+function stepBy(by) {
+  const event = events[lastUpTo(events, view.event) + by];
+  go({ event: event ?? view.event }, "replaceState");
+}
+
+/** Step on at intervals. Like any control, each of these steps stops the playing, so it starts anew. */
+function play() {
+  if (view.event === events.at(-1)) go({ event: 0 });
+  else stepBy(1);
+  if (view.event === events.at(-1)) return;
+  playTimer = setTimeout(play, PLAY_MS);
+  byId("play").textContent = "Stop";
+}
+
+const playOrStop = () => (playTimer === null ? play() : stopPlaying());
+
+const KEYS = {
+  ArrowRight: () => stepBy(1), ArrowDown: () => stepBy(1), ArrowLeft: () => stepBy(-1), ArrowUp: () => stepBy(-1),
+  Home: () => go({ event: 0 }), End: () => go({ event: run.size - 1 }),
+  Enter: () => go({ step: view.step ?? 0 }), Escape: () => go({ step: null }), " ": playOrStop,
+};
+
+/** Return whether an element needs a key for itself. */
+function usesKey(target, key) {
+  if (key === "Enter") return target !== byId("diagram");
+  if (target.matches("select") || byId("debugger").contains(target)) return !/^(Escape|ArrowLeft|ArrowRight)$/.test(key);
+  return target.matches(key === " " ? "input, button, summary" : "input");
+}
+
+function onKey(event) {
+  if (event.ctrlKey || event.metaKey || event.altKey || !KEYS[event.key] || usesKey(event.target, event.key)) return;
+  event.preventDefault();
+  KEYS[event.key]();
+}
+
+/** Let a dropdown change the view. After a choice with the mouse, all keys step again. */
+function connectDropdown(select, change) {
+  let isClicked = false;
+  select.onpointerdown = () => { isClicked = true; };
+  select.onblur = () => { isClicked = false; };
+  select.onchange = () => {
+    go(change(select.value));
+    if (isClicked) byId("diagram").focus({ preventScroll: true });
+  };
+}
+
+function connectControls() {
+  byId("first").onclick = KEYS.Home;
+  byId("back").onclick = KEYS.ArrowLeft;
+  byId("next").onclick = KEYS.ArrowRight;
+  byId("close").onclick = KEYS.Escape;
+  byId("play").onclick = playOrStop;
+  byId("first-broken").onclick = () => go({ event: run.first[0], slot: run.focus });
+  byId("original").onclick = () => {
+    const link = `without-${view.run}`;
+    go({ run: 0 });
+    byId(link)?.focus({ preventScroll: true });
+  };
+  connectDropdown(byId("mode"), (show) => ({ show, unfolded: [] }));
+  connectDropdown(byId("choose-steps"), (list) => ({ list, item: undefined }));
+  byId("slot").onchange = () => goToSlot(byId("slot").value);
+  byId("diagram").onscroll = () => layOut();
+  document.onkeydown = onKey;
+  addEventListener("popstate", () => go(readUrl(), "replaceState"));
+  addEventListener("resize", draw);
+  addEventListener("beforeprint", () => layOut(events.length <= MANY_ROWS));
+  addEventListener("afterprint", () => layOut());
+}
+
+function start(data) {
+  load(data);
+  connectControls();
+  history.scrollRestoration = "manual"; // `go` scrolls to the event
+  // Without a counterexample, the timeline is the best place to start.
+  if (!page.runs[0].summary) document.querySelector("main").before(byId("whole"));
+  const hasCode = page.steps.rows.length > 0; // a recorded run has no steps
+  byId("sharing").hidden = document.querySelector("#top-of-steps small").hidden = !hasCode;
+  byId("signs").textContent =
+    Object.entries(page.signs).filter(([sign]) => isLetter(sign)).map((one) => one.join(" ")).join(" · ");
+  document.body.classList.toggle("without-slots", page.runs[0].focus === null);
+  document.body.classList.toggle("attributes", page.attributes);
+  const isLink = location.hash !== "";
+  go(readUrl(), "replaceState");
+  if (!isLink) scrollTo(0, 0);
+  if (!isLink && run.summary) byId("steps").scrollTop = 0;
+  document.body.dataset.ready = "yes";
+}

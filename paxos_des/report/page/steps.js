@@ -1,0 +1,59 @@
+// The list of steps.
+
+const STEPS_SHOWN = 600;
+const STEPS_SHIFT = 200; // a longer list moves with the event, by this many at a time
+
+/** Return a step of the summary, with the lines that the terminal prints. */
+function summaryItem([, kind, , , , , lines]) {
+  const highlighted = (line) => element("span", "", ...line.map(([text, style]) => element("bdi", style, text)), "\n");
+  return element("li", `summary ${kind}`, element("button", "step", ...lines.map(highlighted)));
+}
+
+function eventItem([row, kind, text], number) {
+  const [first = [], ...more] = linesOf(text);
+  const button = element("button", "step", element("span", "when", `at ${duration(timeOf(row))}`), " ",
+    element("span", "words", ...first.map(shown)), ...more.map((line) => element("span", "detail", ...line.map(shown))));
+  return element("li", kind, element("span", "number", number ? `#${number}` : ""), button);
+}
+
+function listItem(item, place) {
+  const [row, kind, text, , alternative] = item;
+  const number = ["fault", "override"].includes(kind) ? 0 : numberOf(item) ?? stepOf(row);
+  const made = text === null ? summaryItem(item) : eventItem(item, number);
+  made.querySelector(".step").onclick = () => go({ event: row, item: place, step: number || view.step });
+  if (alternative !== null) {
+    const link = element("button", "link", "what if not?");
+    link.id = `without-${alternative}`;
+    link.onclick = () => {
+      go({ run: alternative });
+      byId("original").focus({ preventScroll: true });
+    };
+    made.append(link);
+  }
+  return made;
+}
+
+function drawSteps() {
+  const list = byId("steps");
+  const all = itemsOf(view.list, view.slot);
+  const nearest = view.item >= 0 ? view.item : Math.max(0, all.findLastIndex(([row]) => row <= view.event));
+  const start = Math.max(0, Math.min(nearest - (nearest % STEPS_SHIFT) - STEPS_SHIFT, all.length - STEPS_SHOWN));
+  const items = all.slice(start, start + STEPS_SHOWN);
+  const hadFocus = list.contains(document.activeElement);
+  if (isOutdated("steps", view.run, view.list, view.slot, start)) {
+    byId("step-by-step").textContent = "Steps" +
+      (items.length < all.length ? `: ${start + 1} to ${start + items.length} of ${all.length}` : "");
+    list.replaceChildren(...items.map((item, place) => listItem(item, start + place)));
+  }
+  [...list.children].forEach((made, place) => {
+    const isHere = start + place === view.item;
+    made.classList.toggle("later", items[place][0] > view.event);
+    made.classList.toggle("here", isHere);
+    made.querySelector(".step").ariaCurrent = isHere ? "step" : null;
+  });
+  const current = list.children[nearest - start];
+  if (!current) return;
+  if (hadFocus && !list.contains(document.activeElement)) current.querySelector(".step").focus({ preventScroll: true });
+  const { top, bottom } = list.getBoundingClientRect();
+  list.scrollTop += distanceTo(current, top, bottom);
+}

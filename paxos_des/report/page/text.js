@@ -1,0 +1,68 @@
+// Turns the texts and values of a run into elements. Text is only ever set as text.
+
+const VALUE_COLOURS = 6;
+const SVG = "http://www.w3.org/2000/svg";
+
+const byId = (id) => document.getElementById(id);
+const rem = parseFloat(getComputedStyle(document.documentElement).fontSize);
+
+function element(name, className, ...children) {
+  const made = document.createElement(name);
+  if (className) made.className = className;
+  made.append(...children);
+  return made;
+}
+
+function shape(name, attributes, text) {
+  const made = document.createElementNS(SVG, name);
+  for (const [attribute, value] of Object.entries(attributes)) made.setAttribute(attribute, value);
+  if (text !== undefined) made.textContent = text;
+  return made;
+}
+
+/** Return the values that get colours: those of the slot; for one's own protocol, those of an index
+ * about which the nodes disagree. */
+function colouredValues() {
+  const { rounds, cells } = tableOf(view.slot);
+  const valuesOf = (some) => [...new Set(some.map((cell) => cell[4]))].filter((value) => value !== null);
+  if (view.slot !== null) return valuesOf(cells);
+  const byIndex = rounds.map(() => []);
+  for (const cell of cells) byIndex[cell[1]].push(cell);
+  return byIndex.map(valuesOf).find((values) => values.length > 1) || [];
+}
+
+/** Return the colour of a value: values are told apart within the slot that is shown. */
+function colourOf(value) {
+  const place = colours.indexOf(value);
+  return place >= 0 && place < VALUE_COLOURS ? `v${place}` : "";
+}
+let colours = [];
+
+const valueLabel = (value) => element("span", `value ${colourOf(value)}`, element("bdi", "", page.values[value]));
+
+/** Return a part of a text as a node: a number stands for a value. */
+const shown = (part) => (typeof part === "number" ? valueLabel(part) : element("bdi", "", onOneLine(part)));
+const onOneLine = (text) => text.replace(/\((\d+), (\d+)\)/g, "($1,\u00a0$2)"); // rounds
+const words = (text) => page.texts[text].map(shown);
+
+function duration(us) {
+  const [size, unit] = us >= 1e6 ? [1e6, "s"] : us >= 1e3 ? [1e3, "ms"] : [1, "µs"];
+  return `${digits.format(us / size)} ${unit}`;
+}
+const digits = new Intl.NumberFormat("en", { maximumFractionDigits: 6 });
+
+const plain = (text) => page.texts[text].map((part) =>
+  (typeof part === "number" ? page.values[part] : part)).join("");
+const nodeName = (node) => page.nodes[node][0];
+const laneName = (node) => page.nodes[node][1];
+const shortName = (node) => laneName(node).replace(/^(.).* /, "$1").replace(/^nemesis$/, "!");
+
+/** Return the lines of a text: lists of its parts. */
+function linesOf(text) {
+  const lines = [[]];
+  for (const part of page.texts[text]) {
+    if (part === "\n") lines.push([]);
+    else lines[lines.length - 1].push(part);
+  }
+  return lines.filter((line) => line.length);
+}
