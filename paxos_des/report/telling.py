@@ -11,7 +11,7 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.narrator import Narrator
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import RunTooLongError, raise_if_from_outside
-from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder, stop_early
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.recorder import Recorder
 from paxos_des.report.story.story import Story
@@ -52,12 +52,7 @@ def tell(
     def extend(cluster: Cluster) -> None:
         recorder.watch(cluster)
         if until_us is not None and not is_final:
-            cluster.env.call_at(until_us, stop, cluster)
-
-    def stop(cluster: Cluster) -> None:
-        cluster.roster.invariants.clear()  # this is not the end of the run
-        cluster.roster.undecided.clear()
-        cluster.env.stop()
+            cluster.env.call_at(until_us, stop_early, cluster)
 
     again = _simulate(run, schedule, checks, extend, attention)
     if schedule is None:

@@ -14,6 +14,7 @@ from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.differences import describe_update, updates_between
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.snapshots import Copier, is_same
+from paxos_des.report.steps.call_recorder import CallRecorder
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.telling import tell
 from paxos_des.report.value_text import KnownTexts, describe_data
@@ -129,13 +130,13 @@ class Writer(Node):
             yield self.env.timeout(0.01)
 
 
-def run_of_writer(entries):
+def run_of(protocol, steps):
     keys = {"nodes": 1, "faults": "none", "requests": 0, "stop_when": "horizon"}
-    return simulate(Scenario(protocol=Writer, horizon=f"{10 * entries}ms", **keys), seed=1)
+    return simulate(Scenario(protocol=protocol, horizon=f"{10 * steps}ms", **keys), seed=1)
 
 
 def test_a_story_keeps_no_copy_of_a_long_log_for_each_entry():
-    changes = list(tell(run_of_writer(200)).differences.values())
+    changes = list(tell(run_of(Writer, 200)).differences.values())
 
     assert "log[190] = 190" in [text for change in changes for text in change.texts]
     logs = [one.new for change in changes for one in change.updates if one.path == ("log",)]
@@ -143,7 +144,7 @@ def test_a_story_keeps_no_copy_of_a_long_log_for_each_entry():
 
 
 def test_the_step_of_a_write_is_not_searched_in_the_whole_run(monkeypatch):
-    story, visited = tell(run_of_writer(400)), []
+    story, visited = tell(run_of(Writer, 400)), []
     earlier = HandlerCall.earlier
     monkeypatch.setattr(
         HandlerCall, "earlier", lambda call: (visited.append(one) or one for one in earlier(call))
@@ -152,6 +153,30 @@ def test_the_step_of_a_write_is_not_searched_in_the_whole_run(monkeypatch):
 
     assert story.recorder.owner(write["index"]).at_us <= write["time_us"]
     assert len(visited) < 150
+
+
+class Ticker(Node):
+    def on_start(self):
+        self.set_timer("late", 50)
+        self.env.process(self.tick())
+
+    def on_timer(self, name):
+        self.is_late = name == "late"
+
+    def tick(self):
+        while True:
+            yield self.env.timeout(0.01)
+
+
+def test_an_early_step_repeats_only_the_start_of_a_long_run(monkeypatch):
+    run, steps = run_of(Ticker, 6_000), []
+    begin = CallRecorder._begin
+    monkeypatch.setattr(CallRecorder, "_begin", lambda *given: steps.append(1) or begin(*given))
+
+    text = run.explain(step=1)
+
+    assert len(steps) < 1_100
+    assert "sets timer late (not fired by step 1001)" in text
 
 
 def test_a_picture_grows_no_faster_than_the_square_of_the_node_count():

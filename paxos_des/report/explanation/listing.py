@@ -351,9 +351,9 @@ class Listing:
 
     def _output(self, output: Any) -> Iterator[Note]:
         if type(output) is TimerSetting:
-            yield _timer_note(output)
+            yield _timer_note(output, self._story.recorder.end)
         elif type(output) is HeldOutput and output.event is None:
-            end = "the end of the run"
+            end = self._story.recorder.end
             if output.lost_us is not None:
                 end = f"the crash at {format_duration(output.lost_us)}, and is lost"
             yield (f"an output waits for the disk until {end}",)
@@ -392,7 +392,7 @@ class Listing:
             note += (" and " if note else "handled in ", receiver.number)
         for loss in self._words.losses(sent, node):
             note += (f"; a copy is {loss}" if note else loss,)
-        return note or ("not handled by the end of the run",)
+        return note or (f"not handled by {self._story.recorder.end}",)
 
 
 class _Source:
@@ -466,9 +466,9 @@ def _has_return(call: FunctionCall) -> bool:
     return isinstance(node, ast.Return) and node.value is not None
 
 
-def _timer_note(timer: TimerSetting) -> Note:
+def _timer_note(timer: TimerSetting, end: str) -> Note:
     if timer.fires_in is None:
-        return (f"sets timer {timer.name} (not fired by the end of the run)",)
+        return (f"sets timer {timer.name} (not fired by {end})",)
     return f"{timer_words(timer.name)} in ", timer.fires_in
 
 

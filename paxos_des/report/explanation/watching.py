@@ -19,6 +19,9 @@ WATCHED_BEFORE, WATCHED_AFTER = 1_500, 500
 """Entries of the trace around each piece of evidence in which steps are watched."""
 WATCHED_STEPS = 500
 """Steps before an opened one that get whole snapshots. Earlier ones get outlines."""
+FOLLOWED_STEPS = 1_000
+"""A passing run is repeated for so many steps after an opened one, to see what its outputs cause.
+A failing run is repeated in full, because its violation decides which values are shown."""
 
 
 def attention_for_summary(run: Run) -> Attention | None:
@@ -59,6 +62,8 @@ def story_for_steps(run: Run, watched: range, detailed: Collection[int]) -> Stor
     """Return a story in which some steps have whole snapshots, and all before them outlines."""
     attention = replace(_attention_to_code(run), watched=watched, outlined=range(watched.start))
     attention = replace(attention, detailed=detailed, checked=detailed)
+    if run.first_violation is None:
+        attention = replace(attention, last=watched[-1] + FOLLOWED_STEPS)
     has_programs = run.scenario.definition.declared.has_programs
     return try_to_tell(run, attention, 0 if has_programs else run.stats.simulated_us)
 
