@@ -12,7 +12,11 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.fuzzing.default_search import Unnamed
-from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare, with_lasting_faults
+from paxos_des.search.fuzzing.strategies.lasting_share import (
+    LastingShare,
+    calm_pump_keys,
+    with_lasting_faults,
+)
 from paxos_des.search.fuzzing.strategies.many_scenarios import Scripts, scripts_around
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.sim.choices import Random
@@ -30,7 +34,8 @@ def has_drawn_deadline(scenario: Scenario) -> bool:
 
 
 def scripts_of(fitter: Fitter) -> Scripts | None:
-    return scripts_around(fitter.simplest)
+    calm = calm_pump_keys(simplest := fitter.simplest)
+    return scripts_around(simplest.replace(**calm) if calm else simplest)
 
 
 def with_deadline(drawn: Scenario, scripts: Scripts | None, seed: int) -> Scenario:

@@ -299,6 +299,14 @@ def test_a_stuck_cluster_fails_a_test_that_only_compares_histories(protocol, mon
         check(runs(with_deadlines(protocol)), examples=20)
 
 
+@pytest.mark.parametrize("protocol", [SilentAfterRestart, "recovered-value-not-proposed"])
+def test_it_also_fails_with_the_adversarial_pump(protocol, monkeypatch):
+    monkeypatch.setattr(SafetyViolation, "details", "")
+
+    with pytest.raises(SafetyViolation, match="liveness"):
+        check(runs(with_deadlines(protocol, pump="adversarial")), examples=20)
+
+
 def test_a_late_cluster_does_not():
     strategy = runs(with_deadlines(Late, requests=1), ignore="all")
     verdicts = []
