@@ -261,6 +261,15 @@ def test_histories_are_called_the_same_only_if_they_also_agree_after_a_gap(slots
     assert ("the same as all others" in printed) == (slots[0] == slots[1])
 
 
+@pytest.mark.parametrize(("slots", "end"), [([1, 2, 3], "3"), ([1, 2, 4], "4 with gaps")])
+def test_a_log_that_starts_at_one_has_its_values_counted(slots, end):
+    options = "--set", "nodes=1", "--set", f"params.slots={[slots]}", "--set", "horizon=1s"
+
+    _, printed, _ = in_process("run", "--protocol", f"{__name__}:Skips", *options)
+
+    assert f"learned 3 values, in slots 1 to {end}\n" in printed
+
+
 @pytest.mark.parametrize("cells", [{}, {"request_timeout": "1s"}])
 def test_advice_to_retry_says_that_it_needs_deduplication(cells):
     point, keys = SimpleNamespace(cells=cells), {"request_timeout": "50ms"}
