@@ -68,7 +68,7 @@ def loop_in_a_shell(file, start=("-P", "-m", "paxos_des"), jobs=1):
     printed = python(*start, "fuzz", file, "-x", "--out", "found", f"--jobs={jobs}", code=1)
     replay = printed_command("replay", printed)
     assert "agreement is again violated" in python(*replay, code=1)
-    show = printed_command("show", printed.replace("--step N", "--step 1"))
+    show = printed_command("show", printed)
     assert "pickle.dumps" in python(*show, code=0)
     assert "agreement is again violated" in python("-P", "-m", "pytest", "found", code=1)
     if jobs == 1:

@@ -177,7 +177,7 @@ class WaitGraph:
 
     def describe(self, _: Mapping[NodeId, LearnedPrefix], /) -> str:
         nodes = (f"{name} {state}" for name, state in self.states.items())
-        asked = (f"{client} asks {node}" for client, node in sorted(self.asked.items()))
+        asked = (f"{client} last asked {node}" for client, node in sorted(self.asked.items()))
         said = "; ".join((*nodes, *asked))
         return f"{said}." if said else ""
 

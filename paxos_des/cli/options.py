@@ -45,6 +45,11 @@ def step_number(text: str) -> int:
     return count(text.removeprefix("#"))  # as a summary prints it
 
 
+def slot(text: str) -> object:
+    parts = [int(part) if part.removeprefix("-").isdecimal() else part for part in text.split(",")]
+    return tuple(parts) if parts[1:] else parts[0]
+
+
 def seconds(text: str) -> float:
     with suppress(ValueError):
         if 0 < float(text) < inf:

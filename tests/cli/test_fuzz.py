@@ -91,7 +91,7 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
     )  # fmt: skip
 
     assert code == 1
-    (again,) = re.findall(r"^inspect +(paxos-des show .*) --step N$", printed, re.MULTILINE)
+    (again,) = re.findall(r"^inspect +(paxos-des show .*) --step \d+$", printed, re.MULTILINE)
     assert printed.count("\nunshrunk ") == 1
     program, *arguments = shlex.split(again)  # as a shell would
     assert program == "paxos-des"
@@ -113,7 +113,7 @@ def test_it_says_each_violation_once_and_ends_with_the_next_step(
     failure = Failure.load(file)
     assert (told + printed).count("slot 0: leader-0 learned") == 1
     assert "px1-" not in printed
-    assert re.findall("paxos-des show .*", saved) == [f"paxos-des show {file} --step N"]
+    assert re.findall(r"paxos-des show (.*) --step \d+", saved) == [str(file)]
     assert f"\nreplay     paxos-des replay {file}\n" in saved
     assert saved.count(file.stem) == 2
     assert "\nreport " in saved
@@ -246,7 +246,7 @@ def test_only_the_first_saved_counterexample_is_printed_in_full(options, bugs, t
 
     saved = re.findall(r"(?m)^(?:saved|replay +paxos-des replay) +(\S+)", printed)
     assert len(saved) == len(list(tmp_path.glob("*.html"))) == bugs
-    assert printed.count("--step N") == 1
+    assert printed.count(" --step ") == 1
     assert all(Failure.load(file).message in printed for file in saved)
 
 

@@ -90,7 +90,7 @@ def test_liveness_is_checked_if_there_is_a_deadline() -> None:
     run = run_of(FirstAnswers, **keys, liveness_deadline="5s")
     assert run.first_violation is not None
     assert run.first_violation.check == "liveness"
-    assert "node-0 failed; client-0 asks node-0" in run.first_violation.message
+    assert "node-0 failed; client-0 last asked node-0" in run.first_violation.message
     for nodes in (2, 3):  # of two nodes, one is enough
         assert run_of(Counter, **keys, nodes=nodes, liveness_deadline="5s").verdict == "ok"
         with pytest.raises(ScenarioError, match="no quorum is left"):

@@ -102,7 +102,7 @@ class Command:
     def printed_commands(self) -> Iterator[tuple[str, "Command"]]:
         """Yield each command that it prints, with its title."""
         for title, line in re.findall(r"(?m)^(\w.*?)(?::\n)?  +(paxos-des .*)", self.text):
-            yield title, Command.of_line(line.replace("--step N", "--step 1"))
+            yield title, Command.of_line(line)
 
 
 def settings_advised(sentence: str) -> Iterator[dict[str, object]]:

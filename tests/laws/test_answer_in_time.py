@@ -29,7 +29,7 @@ pytestmark = pytest.mark.usefixtures("restored_import_path")
 
 SEARCH = ("fuzz", "duel", "--protocol", "accept-below-promise", "--jobs", "1")
 MENCIUS = "experiments/own_protocols/mencius.py:RevokesWithoutVote"
-SUMMARY = "--step N"
+SUMMARY = " --step "
 
 
 def note_output_at(monkeypatch, owner, name):

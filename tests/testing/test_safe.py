@@ -1,5 +1,6 @@
 """`assert_safe` and `assert_histories_agree`: what they reject, and how they describe it."""
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -62,7 +63,9 @@ def test_a_failure_says_its_explanation_and_the_command(folder: Path) -> None:
     assert text.startswith("agreement is violated at ")
     (saved,) = folder.glob("*.json")
     assert Failure.load(saved).explain().rpartition("\ninspect ")[0] in text
-    assert f"\n\ninspect    paxos-des show {saved} --step N\nreplay " in text
+    assert re.search(
+        rf"\n\ninspect    paxos-des show {re.escape(str(saved))} --step \d+\nreplay ", text
+    )
     assert f"paxos-des replay {saved}" in text
     assert f"open {saved.with_suffix('.html')} in a browser" in text
     assert saved.with_suffix(".html").is_file()

@@ -110,7 +110,7 @@ def test_what_a_search_with_two_jobs_prints_and_saves_can_be_used(tmp_path):
     code, of_test = typed(f'python -X utf8 -m pytest -q "{folder}"', tmp_path)
     assert (code, "1 failed" in of_test) == (1, True), of_test
     in_test = re.findall(r"replay +(paxos-des replay .*)", of_test)
-    [show] = re.findall(r"inspect +(paxos-des show .*) --step N", output)
+    [show] = re.findall(r"inspect +(paxos-des show .*) --step \d+", output)
     [share] = re.findall(r"token +(paxos-des .*)", output)
     assert typed(show, tmp_path)[0] == 0
     for line in (share, unescape(in_page[0]), in_test[0]):

@@ -1,19 +1,21 @@
 """Prints the last conditions that a step has tested, under the steps where they say the most.
 
-These are the step that completes a violation, the proposal of a second value, the steady state
-of a stall, and a step that counts messages which the summary does not show.
+These are the step that completes a violation, and the one before its process last waited; the
+proposal of a second value; the steady state of a stall; and a step that counts a doubtful quorum.
 """
 
 from collections.abc import Iterator
 from itertools import islice
 
+from paxos_des.names import group_of
 from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.ranking import counted_steps
 from paxos_des.report.explanation.source_lines import place_of
 from paxos_des.report.explanation.step_words import StepWords, name_for
-from paxos_des.report.snapshots import ABSENT
+from paxos_des.report.snapshots import ABSENT, is_same, snapshot_of
 from paxos_des.report.steps.conditions import Operand, conditions_of
 from paxos_des.report.steps.handler_calls import RESTART, START, HandlerCall
+from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.tracer import Read
 from paxos_des.report.story.changes import first_lines
 from paxos_des.report.value_text import truncate
@@ -32,19 +34,38 @@ def condition_lines(call: HandlerCall, found: Findings, words: StepWords) -> Ite
     conditions = [one for one in conditions if one.line.statement.file not in found.roles]
     if call in found.steady:
         conditions = conditions if call.is_idle else conditions[-1:]
-    elif not found.is_decisive(call):
-        is_relevant = call in trail.quorums if trail else call is not found.progress
-        counted = counted_steps(call, found.story.origins) if is_relevant else {}
-        tallies = [path for step, path in counted.items() if step not in found.calls]
-        conditions = [
-            one
-            for one in conditions
-            if any(it.read.place and it.read.place.path in tallies for it in one.operands)
-        ][-1:]
+    else:
+        counted = counted_steps(call, found.story.origins)
+        tallies = {StatePlace(call.node, path) for path in counted.values()}
+        counting = [one for one in conditions if tallies & {it.read.place for it in one.operands}]
+        if counted and _is_healthy_quorum([*counted, call], found):
+            conditions, counting = [one for one in conditions if one not in counting], []
+        if not found.is_decisive(call):
+            is_relevant = call in trail.quorums if trail else call is not found.progress
+            tested = found.tested_before.get(call, ())
+            conditions = [one for one in conditions if one.line.statement in tested]
+            conditions = conditions or (counting[-1:] if is_relevant else [])
     for line, operands in conditions[-_CONDITIONS_MAX:]:
         values = first_lines([_operand(call, one, words) for one in operands], _OPERANDS_MAX)
         test, outcome = truncate(line.statement.test_text, _TEST_SIZE), str(line.outcome).lower()
         yield f"`{test}` is {outcome}: {'; '.join(values)}  ({place_of(line.statement)})"
+
+
+def _is_healthy_quorum(responses: list[HandlerCall], found: Findings) -> bool:
+    """Return whether a majority has responded, each node once, to equal messages that the last
+    step's node has sent since it started.
+    """
+    last, requests = responses[-1], [it.source.envelope for it in responses if it.source]
+    sent = {one.index for step in last.earlier() for one in step.sent}
+    for request in requests:
+        if not (request and requests[0] and request.index in sent):
+            return False
+        if not is_same(snapshot_of(request.message), snapshot_of(requests[0].message)):
+            return False
+    group = found.story.run.scenario.groups.get(group_of(last.sender), ())
+    voters = {it.sender for it in responses}
+    has_own_vote = last.node in group and not any(it and last.node in it.to for it in requests)
+    return len(voters) == len(responses) and 2 * (len(voters) + has_own_vote) > len(group)
 
 
 def _operand(call: HandlerCall, operand: Operand, words: StepWords) -> str:
@@ -72,5 +93,5 @@ def _origin(call: HandlerCall, read: Read, words: StepWords) -> Iterator[str]:
                 changes[-1] += f" by the {step.kind} from {name_for(call, step.sender)}"
                 shown = len(changes)
         yield f"changed {join_names(changes[:shown][::-1])}"
-    elif (origin := origins.setter(place, call.number)) and origin.call.kind != START:
-        yield f"last changed {'in' if origin.is_exact else 'before'} #{origin.call.number}"
+    elif (origin := origins.setter(place, call.number)) and origin.is_exact:
+        yield from [f"last changed in #{origin.call.number}"] if origin.call.kind != START else ()

@@ -31,8 +31,6 @@ _OF_NETWORK = {
     "drop": ("lose", "message"), "duplicate": ("duplicate", "message"),
     "partition": ("start", "partition"), "cut": ("start", "partition"),
 }  # fmt: skip
-_SHORT = 40
-"""Effects of up to this many characters are easier to read again than to look up."""
 _TIMED = {
     "timer": "timer", "delay": "message", "duplicate-delay": "message", "fsync": "disk write",
     "cost": "handler",
@@ -95,12 +93,9 @@ def with_overrides_collapsed(moments: Sequence[Moment], *, has_network: bool) ->
     if nouns := [pluralize(count, noun) for noun, count in counts.items()]:
         parts.append(f"adjust the timing of {join_names(nouns)}")
     last_us = series[-1].time_us
-    end = (
-        f"the last at {format_duration(last_us)}; "
-        if faults and last_us > series[0].time_us
-        else ""
-    )
-    text = f"{'fault' if faults else 'override'}: {'; '.join(parts)} ({end}`show --all`)"
+    is_spread = faults and last_us > series[0].time_us
+    end = f"the last at {format_duration(last_us)}; " if is_spread else ""
+    text = f"{'fault' if faults else 'override'}: {'; '.join(parts)} ({end}see --all)"
     merged = replace(series[0], texts=(text,))
     return [merged if one is series[0] else one for one in moments if one not in series[1:]]
 
@@ -119,27 +114,6 @@ def with_crashes_merged(moments: Sequence[Moment]) -> list[Moment]:
     return result
 
 
-def without_repeated_effects(moments: Sequence[Moment]) -> list[Moment]:
-    """Abbreviate a step that handles the same broadcast exactly as the step above it does."""
-    result, first = [], None
-    for moment in moments:
-        if first is not None and _has_same_effects(first, moment) and not moment.is_proof:
-            texts = moment.texts[0], f"same effects as {first.label}"
-            result.append(replace(moment, texts=texts))
-        else:
-            result.append(moment)
-            first = moment
-    return result
-
-
-def _has_same_effects(first: Moment, second: Moment) -> bool:
-    if first.call is None or second.call is None or first.call.message_id is None:
-        return False
-    effects = first.texts[1:]
-    is_same_message = first.call.message_id == second.call.message_id
-    return is_same_message and len("".join(effects)) > _SHORT and effects == second.texts[1:]
-
-
 def moments_of(
     story: Story, found: Findings | None, values: SlotValues | None = None
 ) -> tuple[list[Moment], list[Moment]]:
@@ -148,17 +122,17 @@ def moments_of(
     if found is not None:
         trail = found.whiteboard
         writer = TrailWriter(found, trail, values) if trail else StepWriter(story, found, values)
-        steps = [
-            _step(call, writer, found) for call in sorted(found.calls, key=lambda it: it.number)
-        ]
+        calls = sorted(found.calls, key=lambda it: it.number)
+        steps = [_step(call, writer, found) for call in calls]
     calls_us = sorted(step.time_us for step in steps)
 
     def distance(fault: Moment) -> tuple[bool, float]:
-        """Rank faults of nodes and links first, and those shortly before a step."""
+        """Rank crashes and other faults of nodes first, and those shortly before a step."""
         next_us = next((one for one in calls_us if one >= fault.time_us), inf)
-        return story.rows[fault.row].peer is not None, next_us - fault.time_us
+        return bool(story.rows[fault.row].entries[0].get("peer")), next_us - fault.time_us
 
-    faults = sorted(_faults(story), key=distance)
+    distinct = {(it.time_us, it.texts, it.override): it for it in _faults(story)}
+    faults = sorted(distinct.values(), key=distance)
     overrides = [
         _of_step(story, step)
         for step in story.steps

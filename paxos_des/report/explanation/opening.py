@@ -8,6 +8,7 @@ from paxos_des.report.explanation.moments import Moment, aligned_lines
 from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.explanation.step_words import StepWords
 from paxos_des.report.explanation.watching import WATCHED_STEPS, story_for_steps
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import WHOLE
 
@@ -31,13 +32,20 @@ def step_text(run: Run, number: object, where: str, *, is_whole: bool = False) -
 def node_text(run: Run, node: object, where: str) -> str:
     """Return the steps of a node, with all their effects."""
     name = known_node(run, node, where)
-    story = _required(story_for_steps(run, range(WHOLE**2), detailed=()), where)
+    story = story_of_all_steps(run, where)
+    return text_of_calls(story, story.origins.of_node[name]) or f"{name} has no step in this run.\n"
+
+
+def story_of_all_steps(run: Run, where: str) -> Story:
+    return _required(story_for_steps(run, range(WHOLE**2), detailed=()), where)
+
+
+def text_of_calls(story: Story, calls: list[HandlerCall]) -> str:
     writer, moments = StepWriter(story, None), []
-    for call in story.origins.of_node[name]:
+    for call in calls:
         texts = writer.cause(call), *writer.effects(call)
         moments.append(Moment(call.at_us, story.row_of(call.event), texts, call))
-    lines = list(aligned_lines(moments))
-    return "".join(f"{printable(line)}\n" for line in lines or [f"{name} has no step in this run."])
+    return "".join(f"{printable(line)}\n" for line in aligned_lines(moments))
 
 
 def known_node(run: Run, node: object, where: str) -> str:

@@ -4,13 +4,12 @@ If a retried request takes effect twice and may have caused the violation, the s
 mentions `client_retries`, which can disable retries.
 
 That a repetition *could* explain the results proves nothing: it explains any stale read of a put.
-So the run must also show that this very request was repeated: either in the state of a node, or in
-results that the repetition of no other request explains.
+So the run must also show that this very request changed a node's state twice, or that it is
+the only repeated request, and that no order without a repetition gives the result.
 """
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import combinations, islice
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -37,8 +36,6 @@ from paxos_des.sim.events import SendEvent
 
 _TRIED_MAX, _SEARCH_STEPS_MAX = 10, 5_000
 """Requests that are tried, the last first, and the steps of the search for each."""
-_RIVALS_MAX = 50
-"""With more requests than this, none is identified by ruling out the others."""
 
 
 class RepeatedRequest(NamedTuple):
@@ -67,16 +64,15 @@ def repeated_request(
     retried = [
         (acting[0], acting[-1], operation)
         for operation in history
-        if len(acting := _acting_on(story, operation.client, operation.sequence)) > 1
+        if len(acting := acting_on(story, operation.client, operation.sequence)) > 1
     ]
     retried.sort(key=lambda candidate: -candidate[1].number)
     shown = [one for one in retried if _changes_result_twice(story, subject, one[2], wrong)]
     del shown[_TRIED_MAX:]
     groups = (*([one] for one in shown), shown) if shown else ()
     group = next((one for one in groups if _explains(history, [it[2] for it in one], model)), [])
-    if not group and retried and _needs_repetition(history, wrong, model):
-        only = _only_explanation(history, _slots_by_request(story.recorder.calls, subject), model)
-        group = [one for one in retried if one[2] is only]
+    if not group and len(retried) == 1 and _needs_repetition(history, wrong, model):
+        group = retried if _explains(history, [it[2] for it in retried], model) else []
     if not group:
         return None
     first, second, _ = group[0]
@@ -95,19 +91,6 @@ def _explains(
     return result.verdict == "ok"
 
 
-def _only_explanation(
-    history: list[ClientOperation], slots: dict[object, set[object]], model: Model
-) -> ClientOperation | None:
-    """Return the operation whose repetition explains the results, if there is exactly one."""
-    possible = [
-        one for one in history if len(slots.get(RequestId(one.client, one.sequence), ())) != 1
-    ]
-    if len(possible) > _RIVALS_MAX:
-        return None
-    found = list(islice((one for one in possible if _explains(history, [one], model)), 2))
-    return found[0] if len(found) == 1 else None
-
-
 def _needs_repetition(history: list[ClientOperation], wrong: ClientOperation, model: Model) -> bool:
     """Return whether no operations, each taken once and in any order, give the wrong result. That
     rules out a stale read and a lost write.
@@ -119,15 +102,6 @@ def _needs_repetition(history: list[ClientOperation], wrong: ClientOperation, mo
     ]
     result = check_linearizability([*optional, wrong], model, steps_max=_SEARCH_STEPS_MAX)
     return result.verdict == "violated"
-
-
-def _slots_by_request(calls: Sequence[HandlerCall], subject: Subject) -> dict[object, set[object]]:
-    slots: dict[object, set[object]] = {}
-    for call in calls:
-        for event in call.learned:
-            for token in subject.decided_in(event):
-                slots.setdefault(token, set()).add(event.slot)
-    return slots
 
 
 def _changes_result_twice(
@@ -201,43 +175,6 @@ def _as_lists(value: object) -> object:
     return list(map(_as_lists, value)) if isinstance(value, list | tuple) else value
 
 
-def retried_request(
-    story: Story, proof: Sequence[HandlerCall], subject: Subject
-) -> list[HandlerCall]:
-    """Return two arrivals of a request, if its retry takes effect again in a step of the `proof`.
-
-    If the protocol logs requests, that step learns the request in a second slot. Otherwise it
-    handles the retry, and changes an attribute that the first arrival also changed.
-    """
-    calls = story.recorder.calls
-    again = learned_again(calls, subject)
-    logged = {token for call in calls for one in call.learned for token in subject.decided_in(one)}
-    has_log = RequestId in map(type, logged)
-    for call in proof:
-        pairs: list[tuple[HandlerCall, HandlerCall]] = []
-        for event in call.learned:
-            for token in subject.decided_in(event) if event.index in again else ():
-                if type(token) is RequestId:
-                    pairs += combinations(_acting_on(story, *token), 2)
-        if not has_log:
-            pairs += _repeated_changes(story, call)
-        for first, second in pairs:
-            if is_retry(story, first, second):
-                return [first, second]
-    return []
-
-
-def _repeated_changes(story: Story, call: HandlerCall) -> Iterator[tuple[HandlerCall, HandlerCall]]:
-    """Pair a step with each earlier arrival of its request that changed the same attribute."""
-    if type(call.message) is not messages.Request:
-        return
-    changed = {update.attribute for update in call.state_updates}
-    for earlier in _acting_on(story, call.sender, call.message.command.sequence):
-        is_alike = any(update.attribute in changed for update in earlier.state_updates)
-        if earlier.number < call.number and is_alike:
-            yield earlier, call
-
-
 def is_retry(story: Story, first: HandlerCall, second: HandlerCall) -> bool:
     """Return whether a request arrives again because its client timed out, rather than because
     the network duplicated it or the first node redirected it.
@@ -280,7 +217,7 @@ def _up_to(operations: list[ClientOperation], index: int) -> list[ClientOperatio
     return history
 
 
-def _acting_on(story: Story, client: str, number: int) -> list[HandlerCall]:
+def acting_on(story: Story, client: str, number: int) -> list[HandlerCall]:
     arrivals = story.origins.arrivals(client, number)
     return [one for one in arrivals if one.at_us <= judged_us(story.run) and _acts(one)]
 

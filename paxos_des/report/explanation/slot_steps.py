@@ -52,6 +52,7 @@ class SlotSteps:
             for sent in call.sent
         ]
         fields = _slot_and_value_fields([it for *_, some in messages for it in some], known)
+        self.slot_fields = {"slot", *(slot_field for slot_field, _ in fields.values())}
         # These are keyed by the trace index of a message.
         self._placements: dict[int | None, Placement] = {}
         self._other_fields = defaultdict[int | None, set[_Field]](set)

@@ -90,7 +90,11 @@ def traced_calls(run: Run, calls: Collection[HandlerCall]) -> dict[HandlerCall, 
     again = {_outline(call): call for call in record_again(run, attention)}
     if not all(_outline(call) in again for call in calls if call.is_watched):
         return None
-    return {call: again[_outline(call)] for call in calls if call.is_watched}
+    details = {call: again[_outline(call)] for call in calls if call.is_watched}
+    for call, detailed in details.items():  # the repetition may have ended before a write did
+        for held, known in zip(detailed.held, call.held, strict=True):
+            held.event, held.lost_us = known.event, known.lost_us
+    return details
 
 
 def _outline(call: HandlerCall) -> tuple[object, ...]:

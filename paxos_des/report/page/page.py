@@ -38,7 +38,6 @@ from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
-from paxos_des.report.explanation.moments import without_repeated_effects
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import (
@@ -324,7 +323,7 @@ class _Encoder:
         violations = {step.row: step for step in story.steps if step.kind.endswith("broken")}
         overrides = {step.override: step for step in story.steps if step.override is not None}
         items: list[list[Any]] = []
-        for moment in without_repeated_effects(told.moments):
+        for moment in told.moments:
             kind, number = ("call", moment.call.number) if moment.call else ("fault", 0)
             if moment.call and violations.pop(moment.row, None):
                 kind = "call broken"

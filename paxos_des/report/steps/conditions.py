@@ -3,12 +3,14 @@
 All of this is read from the record of a step. Nothing here says that a condition is wrong.
 """
 
+import ast
 from collections.abc import Container, Iterator, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
 from paxos_des.report.snapshots import ObjectCopy, is_same, is_variable, snapshot_of
 from paxos_des.report.steps.handler_calls import HandlerCall, HeldOutput
-from paxos_des.report.steps.statements import Function
+from paxos_des.report.steps.statements import Function, Statement
 from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
 
 _EVENT_FLAGS = (".processed", ".triggered", ".is_alive")
@@ -37,12 +39,13 @@ def conditions_of(call: HandlerCall, outputs: Container[int] = ()) -> list[Condi
     They end at the last line with one of these `outputs`, which are indexes in the trace. Those
     that only find out which message, timer or event has woken the node are omitted.
     """
-    lines = list(_finished_lines([one for one in call.code.calls if not one.is_check]))
+    lines = list(finished_lines([one for one in call.code.calls if not one.is_check]))
     ends = [at for at, (_, line) in enumerate(lines) if _has_output(line, outputs)]
     causes = snapshot_of(call.message), call.kind.removeprefix("timer ")
     assignments: dict[tuple[Function, object], tuple[RanLine, object]] = {}
     found: dict[object, Condition] = {}
-    for function, line in lines[: max(ends, default=None)]:
+    for owner, line in lines[: max(ends, default=None)]:
+        function = owner.function
         if line.outcome is not None:
             reads = _data_in(line)
             if not all(any(is_same(read.value, one) for one in causes if one) for read in reads):
@@ -57,12 +60,49 @@ def conditions_of(call: HandlerCall, outputs: Container[int] = ()) -> list[Condi
     return list(found.values())
 
 
-def _finished_lines(calls: Sequence[FunctionCall]) -> Iterator[tuple[Function, RanLine]]:
+def tested_before_waiting(call: HandlerCall) -> dict[HandlerCall, set[Statement]]:
+    """Return the earlier steps in which the functions that a step resumes last tested conditions on
+    the way to their `yield`, each with those conditions, unless the step tests them again.
+    """
+    found: dict[HandlerCall, set[Statement]] = {}
+    for function_call, line in finished_lines(call.code.calls):
+        if line.is_resumed:
+            tests = _tests_leading_to(line.statement, function_call.frame_id, call)
+            new = [(step, test) for step, test in tests if test not in call.statements]
+            for step, test in new:
+                if step is new[0][0]:
+                    found.setdefault(step, set()).add(test)
+    return found
+
+
+def _tests_leading_to(
+    wait: Statement, frame_id: int, call: HandlerCall
+) -> Iterator[tuple[HandlerCall, Statement]]:
+    """Walk back through a generator's lines, skipping earlier iterations of its loops. The walk
+    ends at the first line, or at a `while True`, whose iterations are separate jobs.
+    """
+    position = wait.start
+    for step in takewhile(lambda one: one.is_watched, call.earlier()):
+        for function_call, line in reversed(list(finished_lines(step.code.calls))):
+            statement = line.statement
+            if function_call.frame_id != frame_id:
+                continue
+            if statement.start < position:
+                position = statement.start
+                if line.outcome is not None and _data_in(line):
+                    yield step, statement
+            is_endless = isinstance(statement.node, ast.While) and not statement.is_condition
+            is_first = line is function_call.lines[0] and not line.is_resumed
+            if is_first or (is_endless and statement.contains(wait)):
+                return
+
+
+def finished_lines(calls: Sequence[FunctionCall]) -> Iterator[tuple[FunctionCall, RanLine]]:
     """Yield each line after those of the functions that it calls."""
     for call in calls:
         for line in call.lines:
-            yield from _finished_lines(line.calls)
-            yield call.function, line
+            yield from finished_lines(line.calls)
+            yield call, line
 
 
 def _has_output(line: RanLine, indexes: Container[int]) -> bool:

@@ -74,6 +74,7 @@ class FunctionCall:
 
     function: Function
     is_check: bool
+    frame_id: int  # a generator keeps it from one step to the next
     lines: list[RanLine] = field(default_factory=list)
     ends: str = ""  # empty if the record has ended before
     result: Any = None
@@ -193,7 +194,7 @@ class CodeTracer:
         if len(self._stack) >= CALL_DEPTH_MAX:
             return self._stop()
         line = caller.call.lines[-1] if caller and caller.call.lines else None
-        call = FunctionCall(function, self._is_checking)
+        call = FunctionCall(function, self._is_checking, id(frame))
         if code.co_name.startswith("<") and line and _is_part_of(function, line.statement):
             call.lines.append(line)  # a comprehension adds what it reads to the line that has it
         elif code.co_name == "<genexpr>":

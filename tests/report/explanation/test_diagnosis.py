@@ -7,7 +7,7 @@ import pytest
 import simpy
 from failures import assert_explained
 
-from paxos_des import Node, Request, Scenario, simulate
+from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos import Leader
 
 pytestmark = pytest.mark.smoke
@@ -16,49 +16,6 @@ pytestmark = pytest.mark.smoke
 def run_of(protocol, **keys):
     usual = {"nodes": 1, "requests": 1, "delay": "1ms", "horizon": "1s", "request_timeout": "10ms"}
     return simulate(Scenario(protocol=protocol, **usual | keys))
-
-
-class AddsTwice(Node):
-    count = 0
-
-    def on_request(self, _):
-        self.count += 1
-        assert self.count < 2
-
-
-class LogsTwice(AddsTwice):
-    def on_request(self, request):
-        self.learned(self.count, request)
-        super().on_request(request)
-
-
-class LogsOnce(AddsTwice):
-    def on_request(self, request):
-        self.learned(0, request)
-        super().on_request(request)
-
-
-class Disagrees(AddsTwice):
-    def on_request(self, request):
-        self.learned(1, "other")
-        self.learned(self.count, request)
-        self.count += 1
-
-
-class Redirects(Node):
-    def run(self):
-        for self.count in range(2):
-            _, request = yield self.receive(Request)
-            assert not self.count
-            self.redirect(request, self.peers[0])
-
-
-@pytest.mark.parametrize("protocol", [AddsTwice, LogsTwice, LogsOnce, Disagrees, Redirects])
-def test_a_retry_is_named_only_if_it_takes_effect_and_can_be_the_cause(protocol):
-    keys = {"nodes": 2, "request_timeout": "900ms"} if protocol is Redirects else {}
-    text = str(assert_explained(run_of(protocol, **keys)))
-
-    assert ("The client retries" in text) == (protocol in (AddsTwice, LogsTwice))
 
 
 def interrupted(env, store):

@@ -71,29 +71,6 @@ def test_a_message_held_in_a_local_variable_is_named_even_without_its_step(monke
     assert re.search(r"offers = \[Offer\(value='first'.*changed in #\d by the Offer", run.explain())
 
 
-class Counts(Node):
-    def on_start(self):
-        self.count = int(self.name == "node-3")
-        if self.name == "node-0":
-            self.heard = []
-            self.send(self.peers, Offer("count"))
-
-    def on_message(self, sender, message):
-        if self.name == "node-0":
-            self.heard.append(sender)
-            assert len(self.heard) < 3
-        else:
-            self.count += 1
-            self.send(sender, message)
-
-
-def test_only_identical_effects_are_abbreviated():
-    text = run_of(Counts, nodes=4).explain()
-
-    assert re.findall(r"(node-\d) ← .*\n +same effects as", text) == ["node-2"]
-    assert "count: 1 → 2" in text
-
-
 class Ticks(Node):
     def on_start(self):
         self.set_timer("tick", 0.1)

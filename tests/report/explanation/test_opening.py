@@ -488,9 +488,6 @@ def test_the_command_under_a_summary_opens_what_it_names(words, tmp_path, monkey
     monkeypatch.setenv("PAXOS_DES_FAILURES", str(tmp_path / "kept"))
     summary = in_process(*words)[1]
     *command, option, name = last_command(summary)
-    if option == "--step":
-        assert name == "N"
-        name = re.findall(r"(?m)^#(\d+) ", summary)[-1]
     code, opened, _ = in_process(*command, option, name)
 
     assert code == 0

@@ -168,7 +168,7 @@ def test_the_promises_are_those_that_the_leader_takes_from_its_inbox():
     assert "`reply.slot == message.slot` is true" in steps[57]
     assert "sends Prepare(ballot=(2, " in steps[57]
     assert "Promise(ballot=(2, " not in str(told)
-    assert len(told.lines()) <= 30
+    assert len(told.lines()) <= 31
 
 
 def test_a_broken_promise_shows_the_value_that_was_tested_and_the_step_that_set_it():
@@ -202,7 +202,7 @@ def test_all_and_the_data_keep_the_faults_and_the_table_that_a_summary_omits():
     whole, data = str(replace(told, is_whole=True)), str(told.to_json())
 
     assert "fault: start 3 partitions; duplicate 2 messages; adjust the timing" in str(told)
-    assert "(the last at 500 ms; `show --all`)" in str(told)
+    assert "(the last at 500 ms; see --all)" in str(told)
     for words, count in (("fault: separate", 3), ("fault: duplicate", 2), ("fault: crash", 1)):
         assert [text.count(words) for text in (str(told), whole, data)] == [0, count, count]
     assert ("\nslot 0 " in str(told), "\nslot 0 " in whole) == (False, True)

@@ -1,0 +1,74 @@
+"""Lists the steps that send, receive, store or learn something about one slot.
+
+A record concerns the slot that its slot field names: see `SlotSteps`. Data without such a field,
+such as a Raft entry, concerns the slots in which its value is learned or voted for.
+"""
+
+from paxos_des.cluster.run import Run
+from paxos_des.errors import InputError, describe_input, mismatch
+from paxos_des.node.runtime.logs import as_slot, describe_slot, log_and_index, slot_from_json
+from paxos_des.report.differences import Update
+from paxos_des.report.explanation.opening import story_of_all_steps, text_of_calls
+from paxos_des.report.explanation.slot_steps import SlotSteps
+from paxos_des.report.explanation.step_text import is_in_queue
+from paxos_des.report.explanation.subject import Subject
+from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, opened, parts_of
+from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.story.reader import slot_order
+from paxos_des.report.story.story import Story
+from paxos_des.report.vote_words import report_in
+
+
+def slot_text(run: Run, given: object, where: str) -> str:
+    """Return the steps of a slot, with all their effects. `where` names the argument."""
+    if isinstance(given, bool) or (slot := as_slot(given)) is None:
+        raise InputError(mismatch(where, "a slot, such as 0", describe_input(given)))
+    story = story_of_all_steps(run, where)
+    finder, calls = _Finder(story, slot), story.recorder.calls
+    if not (finder.events or any(finder.is_in(it.message) for call in calls for it in call.sent)):
+        known = sorted({*story.slots, *finder.learned}, key=slot_order)
+        ends = " and ".join(map(describe_slot, known[:1] + known[1:][-1:]))
+        hint = f"its slots lie between {ends}" if known[1:] else f"it has {ends or 'no slots'}"
+        message = f"{where}: this run has no {describe_slot(slot)}; {hint}"
+        raise InputError(message)
+    return text_of_calls(story, list(filter(finder.concerns, calls)))
+
+
+class _Finder:
+    def __init__(self, story: Story, slot: object) -> None:
+        self._slot, (self._log, self._index) = slot, log_and_index(slot)
+        self._fields = SlotSteps(slot, story.recorder.calls, story.reader.decided).slot_fields
+        self.learned = {slot_from_json(where) for where, _ in story.reader.decided}
+        self.events: set[int] = set()  # in which a node learns, votes or promises in the slot
+        for entry in story.entries:
+            report = entry if entry["event"] == "learn" else report_in(entry)
+            if report and slot_from_json(report.get("slot")) == slot:
+                self.events.add(entry["index"])
+        self._subject = Subject([story.entries[index] for index in self.events])
+
+    def concerns(self, call: HandlerCall) -> bool:
+        messages = [call.message if call.is_from_peer else None, *(it.message for it in call.sent)]
+        has_event = any(event.index in self.events for event in call.outputs)
+        updates = (update for update in call.state_updates if not is_in_queue(call, update))
+        is_about = has_event or self.is_in(messages) or any(map(self._is_changed_by, updates))
+        return is_about and not call.is_of_client
+
+    def _is_changed_by(self, update: Update) -> bool:
+        """Prefer values to keys, because the indexes of a log may be offset from its slots."""
+        if self._subject.gained(update) or self._subject.removed(update):
+            return self.is_in(update.rests)
+        return self._index in update.keys and self._log in (None, *update.keys)
+
+    def is_in(self, value: object, depth: int = DEPTH_MAX, *, is_placed: bool = False) -> bool:
+        """`is_placed` says that the value is part of a record for another slot."""
+        record, parts = opened(value), list(parts_of(value) if depth else ())
+        if type(record) is ObjectCopy and (names := self._fields & record.fields.keys()):
+            named = {as_slot(record.fields[name]) for name in names}
+            if self._slot in named or (self._index in named and self._log in parts):
+                return True
+            is_placed = named != {None}
+        elif self._subject.is_in(value) and not any(map(self._subject.is_in, parts)):
+            return not is_placed
+        elif any(type(part) is int and part == self._index for part in parts):
+            is_placed = is_placed and type(record) is ObjectCopy  # as in `{slot: vote}`
+        return any(self.is_in(part, depth - 1, is_placed=is_placed) for part in parts)

@@ -1,0 +1,250 @@
+"""A summary shows the step and the condition that decided a run, and nothing that misleads."""
+
+import re
+from typing import ClassVar, NamedTuple
+
+import pytest
+
+from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
+
+pytestmark = pytest.mark.smoke
+
+
+class Prepare(NamedTuple):
+    ballot: int
+
+
+class Accept(NamedTuple):
+    ballot: int
+    value: str
+
+
+def summary_of(protocol, **keys):
+    usual = {"requests": 0, "delay": "1ms", "horizon": "1s", "stop_when": "horizon"}
+    return simulate(Scenario(protocol=protocol, **usual | keys), schedule=()).explain()
+
+
+def step_with(words, summary):
+    (step,) = (one for one in re.findall(r"(?m)^#.*(?:\n {4,}\D.*)*", summary) if words in one)
+    return step
+
+
+class TestsThenWaits(Node):
+    __test__ = False
+
+    def on_start(self):
+        self.promised = 0
+
+    def on_message(self, _, message):
+        self.env.process(self.handle(message))
+
+    def handle(self, message):
+        if message.ballot < self.promised:
+            return
+        if isinstance(message, Accept):
+            yield self.env.timeout(0.01)
+            yield self.env.timeout(0.01)
+            self.emit(VoteCast(0, message.ballot, message.value))
+        else:
+            self.emit(PromiseMade(message.ballot))
+        self.promised = max(self.promised, message.ballot)
+
+
+class Overtakes(Node):
+    def run(self):
+        for message in (Accept(1, "x"), Prepare(2), Accept(3, "x")):
+            self.send("acceptor-0", message)
+            yield self.sleep(0.001)
+
+
+def test_a_condition_that_was_tested_before_a_wait_is_shown_for_the_same_process():
+    protocol = {"acceptor": TestsThenWaits, "leader": Overtakes}
+    text = summary_of(protocol, nodes={"acceptor": 1, "leader": 1})
+
+    assert "message.ballot = 1; self.promised = 0" in step_with("self.promised` is false", text)
+    assert "Hint" not in text  # one attribute holds the promise for all slots
+
+
+class Serves(Node):
+    def run(self):
+        self.send(self.name, 1)
+        self.send(self.name, 2)
+        while True:
+            _, number = yield self.receive(int)
+            assert number < 2
+            if self.peers:
+                self.send(self.peers, "done")
+
+
+def test_the_conditions_of_a_servers_previous_job_are_not_shown():
+    assert "self.peers" not in summary_of(Serves, nodes=1)
+
+
+class PromisesEarly(Node):
+    def on_message(self, sender, message):
+        if isinstance(message, Accept):
+            self.emit(VoteCast(0, message.ballot, message.value))
+            return
+        if self.name != "acceptor-1":
+            self.storage["promised"] = message.ballot
+        self.emit(PromiseMade(message.ballot))
+        self.send(sender, message.ballot, waits=False)
+
+
+class Leads(Node):
+    def run(self):
+        self.send("acceptor-1", Prepare(1))
+        yield self.receive(int)
+        for name in ("acceptor-0", "acceptor-1"):
+            self.send(name, Prepare(2))
+            yield self.receive(int)
+        for _ in range(12):
+            yield self.sleep(0.001)
+        self.send("acceptor-1", Accept(2, "x"))
+
+
+def test_the_acceptor_that_had_not_promised_is_shown_with_its_pending_write():
+    protocol = {"acceptor": PromisesEarly, "leader": Leads}
+    text = summary_of(protocol, nodes={"acceptor": 3, "leader": 1}, fsync="100ms")
+
+    assert "acceptor-0 and acceptor-2 had not promised" in text
+    assert "not yet durable" in step_with("acceptor-0 ←", text)
+
+
+class LearnsAfterWrite(Node):
+    def on_start(self):
+        self.vote, self.applied = self.name, 0
+        self.send(self.name, "commit")
+
+    def on_message(self, *_):
+        self.storage["committed"] = True
+        if self.vote:
+            self.learned(0, self.vote)
+        if self.applied > 100:
+            self.applied = 0
+
+
+def test_conditions_end_at_the_violating_call_even_if_it_waits_for_the_disk():
+    text = summary_of(LearnsAfterWrite, nodes=2, fsync="1ms")
+
+    assert re.findall(r"`(.*)` is", text) == ["self.vote"]
+
+
+class Counts(Node):
+    params: ClassVar = {"asked": []}
+
+    def run(self):
+        if self.name != "node-0":
+            while True:
+                sender, _ = yield self.receive(Prepare)
+                self.send(sender, self.now)
+        for name, ballot in self.params["asked"]:
+            self.send(name, Prepare(ballot))
+        replies = []
+        while len(replies) < 2:
+            sender, _ = yield self.receive(float)
+            replies.append(sender)
+        self.learned(0, "one")
+        self.learned(0, "two")
+
+
+@pytest.mark.parametrize(
+    ("nodes", "second", "is_shown"),
+    [(3, ["node-2", 1], False), (3, ["node-1", 1], True), (3, ["node-2", 2], True),
+     (7, ["node-2", 1], True)],
+)  # fmt: skip
+def test_a_quorum_is_shown_only_if_it_is_in_doubt(nodes, second, is_shown):
+    text = summary_of(Counts, nodes=nodes, params={"asked": [["node-1", 1], second]})
+
+    assert ("`len(replies) < 2`" in text) == is_shown
+
+
+class Stages(Node):
+    """It computes a result when a request arrives, and responds long after, to its retry."""
+
+    @staticmethod
+    def model(state, _):
+        return state, "right"
+
+    def on_start(self):
+        self.staged, self.ticks, self.ready = None, 0, False
+
+    def on_request(self, request):
+        if self.ready:
+            self.reply(request, "wrong")
+        elif self.staged is None:
+            self.staged = request
+            self.set_timer("tick", 0.001)
+
+    def on_timer(self, _):
+        self.ticks += 1
+        self.ready = self.ticks > 20
+        if not self.ready:
+            self.set_timer("tick", 0.001)
+
+
+def test_a_wrong_result_is_shown_with_the_step_that_first_acted_on_its_request():
+    text = summary_of(Stages, nodes=1, requests=1, request_timeout="50ms")
+
+    assert "← client-0" in step_with("staged: None →", text)
+
+
+class FetchesFromOne(Node):
+    def on_start(self):
+        for timer in "abcdefghijkl":
+            self.set_timer(timer, 0.1)
+        if self.name == "node-0":
+            self.set_timer("fetch", 0.13)
+
+    def on_timer(self, timer):
+        self.set_timer(timer, 0.13 if timer == "fetch" else 0.1)
+        if timer == "fetch":
+            self.send("node-1", "fetch")
+
+    def on_request(self, request):
+        """Wait for the state."""
+
+
+def test_a_stall_shows_the_repeated_message_to_a_crashed_node():
+    faults = [{"at": "10ms", "leave": "node-1", "state": "crash"}]
+    text = summary_of(FetchesFromOne, nodes=3, requests=1, faults=faults, liveness_deadline="800ms")
+
+    assert "repeats without progress" in step_with("sends 'fetch' to node-1 (lost)", text)
+
+
+class WaitsForever(Node):
+    def run(self):
+        yield self.sleep(0.01)
+        self.send(self.name, "question")
+        yield self.receive(int)
+
+
+def test_a_stall_shows_the_step_in_which_a_stuck_process_began_to_wait():
+    text = summary_of(WaitsForever, nodes=1, requests=1, liveness_deadline="800ms")
+
+    assert "Without a timeout, run waits for int" in text
+    assert "10 ms" in step_with("sends 'question'", text)
+
+
+class Stops(Node):
+    def run(self):
+        yield from self.first_vote([])
+
+    def first_vote(self, votes):
+        yield self.sleep(0.01)
+        return next(iter(votes))
+
+
+def test_an_exception_quotes_the_line_that_it_cites():
+    assert "in `return next(iter(votes))`" in summary_of(Stops, nodes=1)
+
+
+class Nests(Node):
+    def on_start(self):
+        self.replies = {name: Accept(1, Accept(2, Accept(3, "x" * 300))) for name in "ab"}
+        if self.replies:
+            self.learned(0, self.name)
+
+
+def test_a_long_value_loses_its_inner_parts_and_is_not_cut_in_the_middle():
+    assert "'b': Accept(ballot=1, value=Accept(ballot=2, value=…))}" in summary_of(Nests, nodes=2)

@@ -1,0 +1,106 @@
+"""`show --slot` and `explain(slot=…)` list the steps of one slot, and no others."""
+
+import re
+from typing import ClassVar, NamedTuple
+
+import pytest
+from shell import assert_refuses, in_process
+
+from paxos_des import InputError, Node, Scenario, simulate
+
+pytestmark = pytest.mark.smoke
+BUG = "ignores-accepted-values"
+
+
+class Named(NamedTuple):
+    ballot: int
+    n: int
+    value: str
+
+
+FORMS = {
+    "record": lambda index, value: Named(1, index, value),
+    "dict": lambda index, value: {"ballot": 1, "slot": index, "value": value},
+    "tuple": lambda index, value: ("accept", 1, index, value),
+}
+
+
+class Copies(Node):
+    """For each slot, node-0 sends a value. Then node-1 stores it, learns it, and deletes it."""
+
+    params: ClassVar = {"form": "record", "log": ""}
+
+    def run(self):
+        self.entries = {}
+        for index, value in enumerate(("x", "y", "z")):
+            yield self.sleep(0.1)
+            if self.name == "node-0":
+                self.send("node-1", FORMS[self.params["form"]](index, value))
+                yield self.sleep(0.03)
+                continue
+            yield self.sleep(0.01)
+            self.entries[index + 1] = value
+            yield self.sleep(0.01)
+            self.learned((self.params["log"], index) if self.params["log"] else index, value)
+            yield self.sleep(0.01)
+            del self.entries[index + 1]
+
+
+def copies(**params):
+    keys = {"nodes": 2, "requests": 0, "delay": "1ms", "horizon": "1s", "stop_when": "horizon"}
+    return simulate(Scenario(protocol=Copies, params=params, **keys), schedule=())
+
+
+def times_in(text):
+    return re.findall(r"(?m)^#\d+ +(\d+) ms", text)
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_slot_has_the_steps_that_send_receive_store_learn_and_delete_it(form):
+    assert times_in(copies(form=form).explain(slot=1)) == ["230", "231", "240", "250", "260"]
+
+
+def test_a_slot_of_a_named_log_is_a_pair():
+    run = copies(form="tuple", log="a")
+
+    assert times_in(run.explain(slot=("a", 1))) == ["230", "231", "240", "250", "260"]
+    with pytest.raises(InputError, match="no slot 1; its slots lie between slot 0 of log 'a' and"):
+        run.explain(slot=1)
+
+
+def test_each_message_of_paxos_for_a_slot_is_listed_and_no_step_of_another_slot():
+    run = simulate("steady", requests=3, seed=0)
+    text = run.explain(slot=1)
+    sent = [one["message"] for one in run.trace if one["event"] == "send"]
+
+    for kind in ("Accept", "Accepted"):
+        count = sum((one["type"], one.get("slot")) == (kind, 1) for one in sent)
+        assert text.count(f"sends {kind}(slot=1") == count > 0
+    assert not re.search(r"←.*(Accepted|Accept)\(slot=2", text)
+
+
+def test_a_trace_lists_the_same_steps_as_its_run():
+    run = simulate("duel", seed=0)
+    run.trace.save("run.jsonl")
+
+    assert in_process("show", "run.jsonl", "--slot", "0")[1].split() == run.explain(slot=0).split()
+
+
+def test_a_failure_lists_both_learned_values():
+    code, text, _ = in_process("show", BUG, "--slot", "0")
+
+    assert (code, len(set(re.findall(r"learns (.*) in slot 0", text)))) == (0, 2)
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [(("7",), "this run has no slot 7"), (("0", "--step", "1"), "cannot be combined")],
+)
+def test_a_missing_slot_or_a_second_selection_is_refused(options, words):
+    assert_refuses(words, in_process("show", BUG, "--slot", *options))
+
+
+@pytest.mark.parametrize("slot", [True, 1.5, [0]])
+def test_a_value_that_is_no_slot_is_refused(slot):
+    with pytest.raises(InputError, match="expected a slot"):
+        copies().explain(slot=slot)
