@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Self, SupportsIndex, cast
 from paxos_des.errors import call_for_user, mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.values import copy_of
 from paxos_des.node.values.classes import SCALARS
+from paxos_des.node.values.copies import is_constant
 
 if TYPE_CHECKING:
     from paxos_des.node import Node
@@ -183,6 +184,9 @@ class StoredLog(list[Any]):
             self._node.host.write(tuple(map(LogChange, changes)))
 
 
+_CONTAINERS = frozenset((StoredMap, StoredLog))
+
+
 class Storage(StoredMap):
     """A persistent dict with string keys, which survives crashes. Each change is one write.
 
@@ -195,8 +199,8 @@ class Storage(StoredMap):
         self._node, self._name = node, ""
 
     def __setitem__(self, name: str, value: Any) -> None:
-        if type(name) is str and type(value) in SCALARS and type(self.get(name)) in SCALARS:
-            dict.__setitem__(self, name, value)  # a term or a vote needs no copy
+        if type(name) is str and type(self.get(name)) not in _CONTAINERS and is_constant(value):
+            dict.__setitem__(self, name, value)  # a ballot or a vote needs no copy
             self._node.host.write(((name, None, value, False),))
             return
         try:

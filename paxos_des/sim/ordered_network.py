@@ -139,9 +139,7 @@ class OrderedNetwork(Network):
 
     def connect(self, receivers: Mapping[NodeId, Receiver]) -> None:
         super().connect(receivers)
-        for source, targets in self.plan.links.items():
-            for target in targets:
-                self.link(source, target).choose_singly()
+        self.draw_anew(singly=True)
 
     # Messages.
 

@@ -30,9 +30,7 @@ class FirstComeNetwork(Network):
 
     def connect(self, receivers: Mapping[NodeId, Receiver]) -> None:
         super().connect(receivers)
-        for source, targets in self.plan.links.items():
-            for target in targets:
-                self.link(source, target).choose_singly()
+        self.draw_anew(singly=True)
         next_order = self.env.next_order
         self.env.next_arrival = lambda: next_order() + self._rank * ARRIVALS
 

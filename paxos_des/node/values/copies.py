@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from copy import copy
 from enum import Enum
 from functools import lru_cache
-from operator import is_
 from typing import Any
 
 import msgspec
@@ -14,6 +13,7 @@ import msgspec
 from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of
 from paxos_des.node.values.identity import share_identity
+from paxos_des.node.values.item_cache import ItemCache
 from paxos_des.node.values.object_copies import ObjectCopier, container_base, fill_container
 from paxos_des.node.values.objects import LAYOUTS, is_numpy_scalar, is_printed_class
 from paxos_des.node.values.shared_parts import SHALLOW, DeepValueError
@@ -27,11 +27,26 @@ _CONSTANTS: dict[int, object] = {}
 and examined once. They are kept alive here, so that no other object gets the same `id`."""
 _CONSTANTS_MAX = 2**12
 _SEQUENCES = frozenset((list, tuple, set, frozenset))
-_LONG = 64
+_ORDERED = frozenset((list, tuple, type({}.values())))
+LONG = 64
 _Copies = dict[int, object] | None
 """The copy of each part of a deep value, by the `id` of the part. None for a shallow value."""
-_LAST_LONG: list[tuple[object, ...]] = [()]
-"""The last long tuple that cannot change. The next one is often the same log, with more entries."""
+
+
+def is_constant(value: object) -> bool:
+    """Return whether no part of a value can change."""
+    return id(value) in _CONSTANTS or IS_CONSTANT[type(value)](value)
+
+
+def has_many_constants(parts: Any) -> bool:
+    """Return whether an `ItemCache` pays for a collection, judging by its last item."""
+    if len(parts) < LONG or type(parts) not in _ORDERED:
+        return False
+    last = next(reversed(parts))
+    return type(last) not in SCALARS and is_constant(last)
+
+
+_CONSTANT_ITEMS = ItemCache(is_constant)
 
 
 def _are_constant(parts: Iterable[object]) -> bool:
@@ -43,7 +58,7 @@ def _are_constant(parts: Iterable[object]) -> bool:
 
 def _is_new_constant(part: Any) -> bool:
     """Examine a part that is not in `_CONSTANTS`, and add it if it cannot change."""
-    if type(part) is tuple and len(part) >= _LONG:  # it is mostly made for one message
+    if type(part) is tuple and len(part) >= LONG:  # it is mostly made for one message
         return _is_long_constant(part)
     if not (_are_constant(part) if type(part) is tuple else IS_CONSTANT[type(part)](part)):
         return False
@@ -53,12 +68,10 @@ def _is_new_constant(part: Any) -> bool:
     return True
 
 
-def _is_long_constant(parts: tuple[object, ...]) -> bool:
-    known = _LAST_LONG[0]
-    if not _are_constant(parts[len(known) :] if all(map(is_, parts, known)) else parts):
-        return False
-    _LAST_LONG[0] = parts
-    return True
+def _is_long_constant(parts: Iterable[object]) -> bool:
+    if has_many_constants(parts):
+        return all(_CONSTANT_ITEMS.map(is_constant, parts))
+    return _are_constant(parts)
 
 
 def _write_test(kind: Any) -> str:
@@ -68,7 +81,7 @@ def _write_test(kind: Any) -> str:
     if kind in CONSTANT_STRUCTS or is_scalar or issubclass(kind, Enum):
         return "True"
     if kind is tuple:
-        return f"are_constant(it) if len(it) < {_LONG} else is_long_constant(it)"
+        return f"are_constant(it) if len(it) < {LONG} else is_long_constant(it)"
     if kind is frozenset:
         return "are_constant(it)"
     names, is_frozen = fields_of(kind)
@@ -116,15 +129,11 @@ def copy_of(value: Any, where: str = "") -> Any:
             return _copy_of_parts(value, 1, {})
     except (_NotSimpleError, RecursionError):  # the latter for a cycle
         pass
-    return ObjectCopier(_is_constant).copy(value, where)
+    return ObjectCopier(is_constant).copy(value, where)
 
 
 class _NotSimpleError(Exception):
     """A value is more than a tree of containers and declared fields, which is faster to copy."""
-
-
-def _is_constant(value: object) -> bool:
-    return id(value) in _CONSTANTS or IS_CONSTANT[type(value)](value)
 
 
 def _copy(value: Any, depth: int, copies: _Copies) -> Any:
@@ -152,11 +161,13 @@ def _copy_of_parts(value: Any, depth: int, copies: _Copies) -> Any:
     kind: Any = type(value)
     kind = _copied_as(kind) or kind
     if kind is dict:
-        if _are_constant(value.values()) and _are_constant(value):
+        if _is_long_constant(value.values()) and _are_constant(value):
             return dict(value)
         return {
             _copy(key, depth, copies): _copy(part, depth, copies) for key, part in value.items()
         }
+    if kind is list and has_many_constants(value) and _is_long_constant(value):
+        return list(value)
     if kind in _SEQUENCES:
         return kind(
             [part if type(part) in SCALARS else _copy(part, depth, copies) for part in value]

@@ -2,9 +2,10 @@
 
 # ruff: noqa: ANN401 - data of any protocol
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from enum import Enum
+from functools import partial
 from itertools import repeat
 from math import inf
 from typing import Any
@@ -20,7 +21,14 @@ from paxos_des.node.values.classes import (
     FunctionsByClass,
     fields_of,
 )
-from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT, sets_only_fields
+from paxos_des.node.values.copies import (
+    CONSTANT_STRUCTS,
+    IS_CONSTANT,
+    LONG,
+    has_many_constants,
+    is_constant,
+    sets_only_fields,
+)
 from paxos_des.node.values.equality import (
     ANY_OBJECT,
     CONTENT,
@@ -29,6 +37,7 @@ from paxos_des.node.values.equality import (
     back_reference,
     recorded,
 )
+from paxos_des.node.values.item_cache import ItemCache
 from paxos_des.node.values.objects import (
     LAYOUTS,
     built_in_scalar,
@@ -54,6 +63,7 @@ class JsonEncoder:
 
     def __init__(self, depth_max: float) -> None:
         self._depth_max = depth_max
+        self._items: dict[int, ItemCache] = defaultdict(lambda: ItemCache(is_constant))  # by depth
         self._unlimited = self if depth_max == inf else JsonEncoder(inf)
         self._tables = FunctionsByClass(
             _write_table,
@@ -124,7 +134,9 @@ class JsonEncoder:
                 table[name] = self._convert(part, outer)
         return table
 
-    def _convert_items(self, items: Iterable[Any], outer: Outer) -> list[Any]:
+    def _convert_items(self, items: Any, outer: Outer) -> list[Any]:
+        if len(items) >= LONG and has_many_constants(items):
+            return self._items[len(outer)].map(partial(self._convert, outer=outer), items)
         converted = []
         for part in items:
             is_plain = type(part) in _TEXTS or (type(part) is int and _LOWEST <= part <= _HIGHEST)
@@ -132,6 +144,11 @@ class JsonEncoder:
         return converted
 
     def _convert_dict(self, value: dict[Any, Any], outer: Outer) -> Any:
+        if len(value) >= LONG:
+            keys, parts = list(value), self._convert_items(value.values(), outer)
+            if set(map(type, keys)) == {str}:
+                return dict(zip(keys, parts, strict=True))
+            return list(map(list, zip(self._convert_items(keys, outer), parts, strict=True)))
         table = {}
         for key, part in value.items():
             if type(key) is not str:

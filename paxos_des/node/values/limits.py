@@ -8,12 +8,14 @@ is encoded. So each value is measured at the call that passes it, even if nothin
 
 from collections import deque
 from collections.abc import Callable, Collection
+from functools import partial
 from operator import attrgetter
 from typing import Any
 
 from paxos_des.errors import LimitError, mismatch, refuse
 from paxos_des.node.values.classes import SCALARS, FactsByClass, fields_of
-from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
+from paxos_des.node.values.copies import CONSTANT_STRUCTS, LONG, has_many_constants, is_constant
+from paxos_des.node.values.item_cache import ItemCache
 from paxos_des.node.values.objects import LAYOUTS, built_in_scalar, is_array, undeclared_attributes
 from paxos_des.node.values.shared_parts import GAIN_MIN, HEIGHT_MIN
 
@@ -35,6 +37,7 @@ _SEQUENCES: set[type] = set()
 _KNOWN_MAX = 2**13
 _KNOWN: dict[int, tuple[int, object]] = {}
 """By `id`, the sizes of parts that cannot change, each with the part itself to reserve its `id`."""
+_ITEM_SIZES = ItemCache(is_constant)
 
 
 def require_small(value: Any, where: str, seen: dict[int, int] | None = None) -> int:
@@ -52,7 +55,13 @@ def require_small(value: Any, where: str, seen: dict[int, int] | None = None) ->
     """
     parts = value if type(value) in _SEQUENCES else _PARTS[type(value)](value)
     size, visited = ITEM_BYTES * len(parts), seen
-    for part in parts if size <= VALUE_BYTES_MAX else ():
+    if size > VALUE_BYTES_MAX:
+        parts = ()
+    elif len(parts) >= LONG and has_many_constants(parts):
+        measure = partial(_size_of_item, where=where, seen=seen or {id(value): 0})
+        parts, items = (value, value.values()) if type(value) is dict else ((), parts)
+        size = ITEM_BYTES * len(parts) + sum(_ITEM_SIZES.map(measure, items))
+    for part in parts:
         kind = type(part)
         if kind is str:
             size += len(part)
@@ -72,6 +81,10 @@ def require_small(value: Any, where: str, seen: dict[int, int] | None = None) ->
     return size
 
 
+def _size_of_item(item: object, where: str, seen: dict[int, int]) -> int:
+    return require_small((item,), where, seen)
+
+
 def _size_of_new(part: object, where: str, seen: dict[int, int]) -> int:
     address = id(part)
     if address in seen:
@@ -79,10 +92,10 @@ def _size_of_new(part: object, where: str, seen: dict[int, int]) -> int:
     size = seen[address] = 0  # for a reference that closes a cycle
     try:
         size = seen[address] = require_small(part, where, seen)
-        is_constant = IS_CONSTANT[type(part)](part)
+        is_kept = is_constant(part)
     except RecursionError:  # copying decides how deep a value may be
         return size
-    if is_constant:
+    if is_kept:
         if len(_KNOWN) >= _KNOWN_MAX:
             _KNOWN.clear()
         _KNOWN[address] = size, part

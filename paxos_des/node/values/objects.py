@@ -12,7 +12,6 @@ or empty and isn't named after an `InitVar`.
 import re
 import sys
 from collections import OrderedDict, deque
-from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import is_dataclass
 from enum import Enum
@@ -25,7 +24,7 @@ from simpy import Environment, Event
 from simpy.resources.base import BaseResource
 
 from paxos_des.names import is_of_package
-from paxos_des.node.values.classes import SCALARS, FactsByClass, fields_of
+from paxos_des.node.values.classes import FactsByClass, fields_of
 
 CONTAINERS = (OrderedDict, dict, list, set, deque)
 IMMUTABLE_BASES = (tuple, frozenset, str, int, float, bytes)
@@ -185,22 +184,6 @@ def traced_attributes(value: object) -> dict[str, Any]:
     if attributes and LAYOUTS[type(value)].has_content:
         return {name: part for name, part in attributes.items() if not name.startswith("_")}
     return attributes
-
-
-def is_deep(value: Any, depth: int) -> bool:
-    """Return whether items and declared fields are nested more than `depth` levels deep."""
-    kind: Any = type(value)
-    parts: Iterable[object] = ()
-    if isinstance(value, (tuple, list, set, frozenset, deque)):
-        parts = value
-    elif isinstance(value, dict):
-        parts = value.values()
-    elif names := fields_of(kind)[0]:
-        parts = [getattr(value, name, None) for name in names]
-    for part in parts:
-        if type(part) not in SCALARS and (depth <= 1 or is_deep(part, depth - 1)):
-            return True
-    return False
 
 
 def declared_fields(value: object) -> dict[str, Any]:
