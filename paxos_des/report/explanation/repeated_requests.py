@@ -1,8 +1,5 @@
 """Finds requests that are learned or executed twice, and tests whether they explain a violation.
 
-If a retried request takes effect twice and may have caused the violation, the summary says so, and
-mentions `client_retries`, which can disable retries.
-
 That a repetition *could* explain the results proves nothing: it explains any stale read of a put.
 So the run must also show that this very request changed a node's state twice, or that it is
 the only repeated request, and that no order without a repetition gives the result.

@@ -142,13 +142,9 @@ class VoteTrail:
         if is_same_ballot or has_same_fields:
             self.senders += earlier.opening, earlier.proposal, later.opening
             self.setters += earlier.opening, later.opening
-        self.quorums = [
-            *earlier.phase_1_end,
-            *self.proposing,
-            *earlier.learning,
-            *later.learning,
-        ]
-        self.calls = [*self.votes, *self.senders, *earlier.learning, *later.learning]
+        learning = *earlier.learning, *later.learning
+        self.quorums = [*earlier.phase_1_end, *self.proposing, *learning]
+        self.calls = [*self.votes, *self.senders, *learning]
 
     def _were_asked(self, earlier: _Ballot, later: _Ballot) -> bool:
         """Return whether two conflicting votes respond to different proposals for the slot."""
