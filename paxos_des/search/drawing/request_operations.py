@@ -41,16 +41,18 @@ class OperationPicker:
         self._model = models[0] if is_known else None
         self._seeds = iter(random.shuffled(range(REQUESTS_MAX)))
         self._state: object = None
-        self._arguments: tuple[Operation, ...] = ()  # of the last write
+        self._key: Operation = None  # of the last write
 
     def note(self, operation: Operation) -> None:
         """Apply an operation that has been answered."""
         if not same_value(after := self._state_after(operation), self._state):
-            self._state, self._arguments = after, _arguments(operation)
+            self._state, self._key = after, _key_of(operation)
 
-    def pick(self, client: NodeId, number: int, *, writes: bool) -> PlainValue | None:
-        """Return a write or a read, preferably of the key that was written last. Return None to
-        leave the choice to the client.
+    def pick(
+        self, client: NodeId, number: int, *, writes: bool, is_apart: bool
+    ) -> PlainValue | None:
+        """Return a write or a read, preferably of the key that was written last; with `is_apart`,
+        of another key. Return None to leave the choice to the client.
         """
         if self._model is None:
             return None
@@ -63,7 +65,7 @@ class OperationPicker:
 
         def fitness(operation: Operation) -> tuple[bool, bool]:
             is_read = same_value(self._state_after(operation), self._state)
-            return is_read != writes, _arguments(operation)[:1] == self._arguments[:1]
+            return is_read != writes, is_apart != (_key_of(operation) == self._key)
 
         return PlainValue(canonical_json(max(drawn, key=fitness)))
 
@@ -78,8 +80,8 @@ class OperationPicker:
         return state
 
 
-def _arguments(operation: Operation) -> tuple[Operation, ...]:
-    return operation[1:] if isinstance(operation, tuple) else ()
+def _key_of(operation: Operation) -> Operation:
+    return operation[1:2] if isinstance(operation, tuple) else None
 
 
 def _numbered(scenario: Scenario) -> Iterator[tuple[Fault, NodeId, int]]:

@@ -28,12 +28,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.request_operations import REQUESTS_MAX, OperationPicker
 from paxos_des.search.fuzzing.strategies.stale_copies import MessageDirector
-from paxos_des.search.fuzzing.variation import (
-    MOSTLY_QUICK,
-    CalmVariants,
-    reshaped_delay,
-    step_kinds,
-)
+from paxos_des.search.fuzzing.variation import CalmVariants, reshaped_delay, step_kinds
 from paxos_des.sim.delays import median_us, range_of
 from paxos_des.sim.events import CompleteEvent, PrimaryEvent
 
@@ -45,6 +40,7 @@ WORKLOAD_KEYS = (
     "arrival_rate", "first_contact", "client_routing", "connections", "faults",
 )  # fmt: skip
 """A script of requests would contradict any of these keys."""
+_MOSTLY_QUICK = {0.0: 0, 0.001: 100, 0.999: 100, 1.0: 999}
 
 _Script = Generator[None, None, None]
 _Route = Literal["majority", "victim", "any"]  # what a request can reach while a victim is away
@@ -62,7 +58,7 @@ class _Plot(NamedTuple):
     greets: bool = False  # the rival gets a read as soon as it campaigns
     restarts: str = "nobody"  # "voters" as the rival campaigns; "victim" or "others" in step 3
     lingers: int = 0  # before step 3, the rival sends so many more times
-    reads: str = "after"  # the held messages; or "before" them too, or "later", after its timers
+    reads: str = "after"  # the held messages; or "later", after its timers, or "before" them too
 
 
 _SOMETIMES, _MOSTLY = (False, False, False, True), (True, True, True, False)
@@ -75,7 +71,7 @@ PLOTS: tuple[dict[str, tuple[Any, ...]], ...] = (
     },
     {
         "hears": ("all", "all", "all", "some"), "has_minority": (True,), "lingers": (1, 2, 3),
-        "has_doomed_write": (True,), "reads": ("after", "later"), "speaks": _SOMETIMES,
+        "has_doomed_write": _MOSTLY, "reads": ("after", "before", "later"), "speaks": _SOMETIMES,
     },
     {"opening": ("deaf rival",), "restarts": ("voters", "voters", "nobody"), "greets": _SOMETIMES},
     {"opening": ("late message",)},
@@ -107,7 +103,7 @@ def with_script(scenario: Scenario, variants: CalmVariants) -> Scenario | None:
     }
     keys = variants.even_times | {key: wanted[key] for key in wanted if key in variants.may_vary}
     if "delay" in keys:
-        keys["delay"] = reshaped_delay(scenario, MOSTLY_QUICK)
+        keys["delay"] = reshaped_delay(scenario, _MOSTLY_QUICK)
     first = Fault(0, "request", scenario.client_names[:1], asks=scenario.names_asked[-1])
     scripted = variants.scenario_with(keys | {"requests": 0, "faults": (first,)})
     return None if scripted is scenario else scripted
@@ -158,8 +154,6 @@ class DeposedLeaders(MessageDirector):
         self._held: dict[tuple[str, bool], Hold | Drop] = {}
         self._muted_us = self._restarted_us = 0
 
-    # The script.
-
     def _play(self) -> _Script:
         choose = self._random.choice
         yield from self._wait(self._plan.from_us)
@@ -173,11 +167,9 @@ class DeposedLeaders(MessageDirector):
             if (yield from self._replace()):
                 yield from self._probe()
             self._end_faults("pause", "partition")
-            has_writes = self._plot.has_doomed_write or self._plot.speaks
             self._forget_round()
-            if has_writes:
-                yield from self._wait(self._between(1, self._while_us + 1))
-                yield from self._complete(writes=False)
+            yield from self._wait(self._between(1, self._while_us + 1))
+            yield from self._complete(writes=False)
         self._stop_at(self._env.now + 2 * self._trip_us)
 
     def _complete(self, *, writes: bool) -> _Script:
@@ -221,10 +213,12 @@ class DeposedLeaders(MessageDirector):
         def is_done() -> bool:
             return any(write.answered_by not in ("", *self._side) for write in writes)
 
+        def is_idle() -> bool:
+            return not any(write in self._waiting.values() for write in writes)
+
         def has_news() -> bool:
-            is_idle = not any(write in self._waiting.values() for write in writes)
             has_client = len(self._waiting) < len(self._clients)
-            return is_done() or (has_client and (is_idle or len(self._campaigns) > noticed))
+            return is_done() or (has_client and (is_idle() or len(self._campaigns) > noticed))
 
         while not is_done() and self._env.now < end_us:
             rival = self._campaigns[-1][0] if self._campaigns else ""  # caches may never have one
@@ -236,17 +230,19 @@ class DeposedLeaders(MessageDirector):
             noticed = len(self._campaigns)
             writes.append(self._ask(rival, "majority", writes=True))
             yield from self._wait(end_us - self._env.now, has_news)
+        if plot.hears != "nothing" or plot.speaks:  # an open write would excuse a lost one
+            yield from self._wait(2 * self._while_us, is_idle)
         return is_done()
 
     def _probe(self) -> _Script:
         plot, victim, trip_us = self._plot, self._side[0], self._trip_us
         yield from self._wait_for_sends(self._leader, plot.lingers)
-        if plot.restarts == "others" or (plot.restarts == "victim" and plot.opening != "pause"):
+        if plot.restarts in ("others", "victim"):
             self._restart(self._others() if plot.restarts == "others" else (victim,))
         if plot.lingers or self._restarted_us > self._env.now:
             yield from self._wait(max(0, self._restarted_us - self._env.now) + trip_us)
         if plot.reads == "before":
-            self._ask(victim, "any", writes=False)
+            self._ask(victim, "any", writes=plot.hears == "all")
             yield from self._wait(trip_us)
         self._stage = "released"
         if self._keeper is not None:
@@ -273,8 +269,6 @@ class DeposedLeaders(MessageDirector):
     def _wake(self, after_us: int = 0) -> None:
         self._env.call_at(self._env.now + after_us, lambda _: next(self._script, None), None)
 
-    # Requests and faults.
-
     def _ask(self, node: NodeId, route: _Route, *, writes: bool) -> _Request:
         """Let a client that is not waiting for an answer send a request, if there is one."""
         request, script = _Request(route), self._cluster.script
@@ -283,8 +277,8 @@ class DeposedLeaders(MessageDirector):
             return request
         if node not in (asked := self._cluster.scenario.names_asked):
             node = self._random.choice([one for one in asked if one not in self._side] or asked)
-        operation = self._picker.pick(client, self._numbers[client], writes=writes)
-        at_us = self._env.now + BEGINS_AFTER_US
+        number, at_us = self._numbers[client], self._env.now + BEGINS_AFTER_US
+        operation = self._picker.pick(client, number, writes=writes, is_apart=route == "victim")
         self.requests.append(Fault(at_us, "request", (client,), asks=node, operation=operation))
         self._env.call_at(at_us, script.on_time, self.requests[-1])
         self._numbers[client] += 1
@@ -301,9 +295,9 @@ class DeposedLeaders(MessageDirector):
             yield from self._random.shuffled(others)[:count]
 
     def _restart(self, nodes: Iterable[NodeId]) -> None:
-        """Let nodes crash briefly, one after another."""
+        """Let nodes crash briefly, one after another. The bound allows none during a pause."""
         at_us, shortest_us = self._env.now + BEGINS_AFTER_US, self._plan.nemesis.lasts_us[0]
-        for node in nodes:
+        for node in () if self._plot.opening == "pause" else nodes:
             if "crash" in self._kinds and self._may_stop(node, "crash"):
                 self._add(Fault(0, "crash", (node,)), at_us, shortest_us)
                 self._restarted_us = at_us = at_us + shortest_us + BEGINS_AFTER_US
@@ -313,8 +307,6 @@ class DeposedLeaders(MessageDirector):
             if (fault := self._faults[number]).kind in kinds:
                 earliest_us = fault.at_us + self._plan.nemesis.lasts_us[0]
                 self._env.call_at(max(self._env.now + 1, earliest_us), self._end, number)
-
-    # What the nodes do.
 
     def _on_answer(self, event: CompleteEvent) -> None:
         request = self._waiting.pop(event.node, None)
@@ -343,8 +335,6 @@ class DeposedLeaders(MessageDirector):
                 self._on_campaign(step.node, subject)
             self._send_times[step.node].add(self._env.now)
             self._wake()
-
-    # What becomes of messages.
 
     def _fate(self, message: Incoming) -> Fate | None:
         sender, to, side = message.sender, message.to, self._side
