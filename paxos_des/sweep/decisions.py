@@ -28,11 +28,9 @@ class DecisionMeter:
             self._first_us = event.time_us
 
 
-def clear_if_nothing_to_decide(rows: Sequence[Row], scenario: Scenario) -> None:
-    """Clear `decided` in a point's rows if the protocol does not use `learned`. For a leader
-    election, 0% would wrongly suggest a failure.
+def has_nothing_to_decide(decided: Sequence[float | None], scenario: Scenario) -> bool:
+    """Return whether a point's protocol does not use `learned`, so that `decided` must stay empty.
+    For a leader election, 0% would wrongly suggest a failure.
     """
     kinds = scenario.definition.kinds.values()
-    if not (any(row[DECIDED] for row in rows) or any(calls(kind, "learned") for kind in kinds)):
-        for row in rows:
-            row[DECIDED] = None
+    return not (any(decided) or any(calls(kind, "learned") for kind in kinds))

@@ -14,6 +14,7 @@ from paxos_des.sweep import cautions
 from paxos_des.sweep.advice import likewise, where
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.provenance import protocol_names
+from paxos_des.sweep.trials import TrialMemory
 
 NEVER_LEARNED = "never_learned"
 """The key in a table's `attrs` for the protocols whose nodes never called `learned`."""
@@ -26,7 +27,10 @@ class TaskNotes(msgspec.Struct):
     runs: dict[int, list[Diagnostic]]  # by seed, for the runs without a violation
     doubts: list[str]  # see `SettingsWatch`
     never_ran: list[str]
-    reached: list[str] = []  # the marks that any run has reached
+    reached: list[str]  # the marks that any run has reached
+    numeric_metrics: list[str]  # those that were not booleans
+    memory: TrialMemory  # after the last run
+    runaway: str | None  # see `Task`
     others: list[Diagnostic] = []
 
 

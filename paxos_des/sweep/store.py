@@ -1,4 +1,4 @@
-"""The folder of a sweep: its finished points, its table, and the results of earlier sweeps."""
+"""The folder of a sweep: its finished runs, its table, and the results of earlier sweeps."""
 
 import json
 from collections.abc import Hashable, Iterable, Iterator
@@ -16,6 +16,8 @@ import pyarrow.parquet as pq
 
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.migrations.sweep_tables import warn_of_wrong_numbers
+from paxos_des.scenario.parse import read_toml
+from paxos_des.scenario.user_code import Hashes, hashes_of
 from paxos_des.search.failures.free_files import write_in_free_file
 from paxos_des.support.diagnostics import reporting
 from paxos_des.support.file_formats import FIGURE_FORMATS, is_own_file
@@ -24,12 +26,13 @@ from paxos_des.support.outputs import claim_folder, require_own
 from paxos_des.sweep.diagnostics import TaskNotes
 from paxos_des.sweep.message_counts import COUNTS, count_columns
 from paxos_des.sweep.metrics import Row
+from paxos_des.sweep.plan import PlanFile
 from paxos_des.sweep.provenance import ATTRIBUTE, provenance_of, scenarios_of
 
 TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 FIGURE, EARLIER = "service", "earlier"
 DIAGNOSTICS = "diagnostics"
-_NUMERIC, _NOTES, _ATTRS = b"numeric_metrics", b"notes", b"PANDAS_ATTRS"
+_NOTES, _ATTRS = b"notes", b"PANDAS_ATTRS"
 
 
 class Values(np.ndarray[Any, Any]):
@@ -44,29 +47,34 @@ class Values(np.ndarray[Any, Any]):
 
 
 class ResultStore:
-    """The tables of finished points: files in a folder, or in memory without one.
+    """The rows of finished tasks, by the key of their point and their seeds. With a folder, each
+    task has a file there.
 
     A file is written completely or not at all, and its name says what it contains. So a sweep can
-    be killed at any moment, and two that run in the same folder keep all their points.
+    be killed at any moment, and two that run in the same folder keep all their runs.
     """
 
     def __init__(self, folder: Path | None) -> None:
         self._folder = folder
         self._tables: dict[str, Any] = {}
+        self._files: set[str] = set()
         if folder is not None:
             require_own(folder / TABLE, "Parquet table")
             with reject_os_errors(f"{short_path(folder)}: cannot use folder"):
                 for one in (folder, folder / POINTS, folder / FAILURES):
                     one.mkdir(parents=True, exist_ok=True)
                     claim_folder("out", one)
+                self._files = {file.name for file in (folder / POINTS).iterdir()}
 
-    def __contains__(self, key: str) -> bool:
-        return self._read(key) is not None
+    def has(self, key: str, seeds: range) -> bool:
+        return self._read(key, seeds) is not None
 
-    def add(
-        self, key: str, rows: list[Row], numeric_metrics: list[str], notes: list[TaskNotes]
-    ) -> None:
-        """Keep the rows of a finished point, and which custom metrics were not booleans."""
+    def longest_start(self, key: str, seeds: range) -> range | None:
+        """Return the longest start of some seeds that one stored task has."""
+        starts = (seeds[:length] for length in range(len(seeds), 0, -1))
+        return next((one for one in starts if self.has(key, one)), None) if self._files else None
+
+    def add(self, key: str, seeds: range, rows: list[Row], notes: TaskNotes) -> None:
         for row in rows:
             if self._folder is not None and row["failure"] is not None:
                 name = f"{row['violation']}-{key[:8]}-{row['seed']}.json"
@@ -74,27 +82,27 @@ class ResultStore:
                 row["failure"] = file.name
         # Arrow takes the columns of the first row, which lacks some if its run has a violation.
         columns = dict.fromkeys(column for row in rows for column in row)
-        metadata = {_NUMERIC: json.dumps(numeric_metrics), _NOTES: msgspec.json.encode(notes)}
+        metadata = {_NOTES: msgspec.json.encode(notes)}
         table = pa.Table.from_pylist([columns | row for row in rows], metadata=metadata)
         if self._folder is None:
-            self._tables[key] = table
+            self._tables[_name(key, seeds)] = table
         else:
-            write_bytes(self._path(key), _parquet(table))
+            write_bytes(self._folder / POINTS / _name(key, seeds), _parquet(table))
+            self._files.add(_name(key, seeds))
+            self._tables.pop(_name(key, seeds), None)
 
-    def numeric_metrics(self, keys: Iterable[str]) -> list[str]:
-        """Return the custom metrics that gave a number in at least one of these points."""
-        names: set[str] = set()
-        for key in keys:
-            names.update(json.loads(self._read(key).schema.metadata[_NUMERIC]))
-        return sorted(names)
+    def notes(self, key: str, seeds: range) -> TaskNotes:
+        return msgspec.json.decode(self._read(key, seeds).schema.metadata[_NOTES], type=TaskNotes)
 
-    def notes(self, key: str) -> list[TaskNotes]:
-        return msgspec.json.decode(self._read(key).schema.metadata[_NOTES], type=list[TaskNotes])
+    def rows(self, key: str, tasks: Iterable[range]) -> Any:  # noqa: ANN401 - Arrow has no types
+        """Return the rows of a point, the same however its seeds were divided into tasks."""
+        tables = [self._read(key, seeds) for seeds in tasks]
+        return pa.concat_tables(tables, promote_options="permissive").combine_chunks()
 
     @contextmanager
-    def table(self, keys: Iterable[str], provenance: str) -> Iterator[pd.DataFrame]:
-        """Provide the table of several points. Write it after the block, with its `attrs`."""
-        table = pa.concat_tables(map(self._read, keys), promote_options="permissive")
+    def table(self, points: list[Any], provenance: str) -> Iterator[pd.DataFrame]:
+        """Join the `rows` of several points. Write that table after the block, with its `attrs`."""
+        table = pa.concat_tables(points, promote_options="permissive")
         table = _with_count_columns(table)
         found = _with_whole_lists(table)
         found.attrs = {ATTRIBUTE: provenance}
@@ -104,22 +112,42 @@ class ResultStore:
             if self._folder is not None:
                 _save_table(self._folder, table, dict(found.attrs))
 
-    def _path(self, key: str) -> Path:
-        assert self._folder is not None, "these rows are in memory"
-        return self._folder / POINTS / f"{key}.parquet"
+    def _read(self, key: str, seeds: range) -> Any:  # noqa: ANN401 - Arrow has no types
+        """Return the rows of a task; None if it is not finished, or its file is damaged."""
+        name = _name(key, seeds)
+        if self._folder is not None and name in self._files and name not in self._tables:
+            try:
+                # In one thread: a forked process has no others.
+                self._tables[name] = pq.read_table(
+                    self._folder / POINTS / name, use_threads=False, page_checksum_verification=True
+                )
+            except (pa.ArrowException, OSError) as error:
+                raise_if_from_outside(error)
+        return self._tables.get(name)
 
-    def _read(self, key: str) -> Any:  # noqa: ANN401 - Arrow has no types
-        """Return the rows of a point; None if it is not finished, or its file is damaged."""
-        if self._folder is None:
-            return self._tables.get(key)
-        try:
-            # In one thread: a forked process has no others.
-            return pq.read_table(
-                self._path(key), use_threads=False, page_checksum_verification=True
-            )
-        except (pa.ArrowException, OSError) as error:
-            raise_if_from_outside(error)
-            return None
+
+def _name(key: str, seeds: range) -> str:
+    return f"{key}-{seeds.start}-{seeds.stop}.parquet"
+
+
+def input_hashes(protocol: str) -> list[Hashes]:
+    """Return the hashes of a protocol's files, by folder, but without the folders' locations."""
+    folders: dict[Path, Hashes] = {}
+    for name, known in hashes_of(protocol).items():
+        if not _belongs_to_sweep(file := Path(name)):
+            folders.setdefault(file.parent, {})[file.name] = known
+    return sorted(folders.values(), key=repr)
+
+
+def _belongs_to_sweep(file: Path) -> bool:
+    """Return whether a file is a plan or a summary. Both change when replications are added."""
+    with suppress(OSError, InputError):
+        if file.suffix == ".csv":
+            with file.open("rb") as lines:
+                return b"runs,violated,unknown,deadline_us" in lines.readline()
+        if file.suffix == ".toml":
+            return {"vary"} <= read_toml(file).keys() <= {*PlanFile.__struct_encode_fields__}
+    return False
 
 
 def load_table(path: str | Path) -> pd.DataFrame:

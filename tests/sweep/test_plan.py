@@ -159,8 +159,8 @@ def test_a_measured_key_can_be_varied() -> None:
     ("vary", "says"),
     [
         ({"acceptors": range(1, 1000), "requests": range(1, 100_000)}, "got 99,899,001"),
-        ({"requests": range(10**21)}, "at most 1,000,000 combinations"),
-        ({"requests": iter(int, 1)}, "at most 1,000,000 values"),
+        ({"requests": range(10**21)}, "at most 100,000 combinations"),
+        ({"requests": iter(int, 1)}, "at most 100,000 values"),
     ],
 )
 def test_a_grid_that_is_too_large_is_refused_before_it_is_built(vary, says):
