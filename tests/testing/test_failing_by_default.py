@@ -7,6 +7,7 @@ from hypothesis import Phase, given, seed, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from paxos_des import Node, NotSimulatedError, PromiseMade, Scenario, simulate
+from paxos_des.search import fuzz
 from paxos_des.testing import (
     ClusterMachine,
     SafetyViolation,
@@ -300,14 +301,22 @@ def test_a_stuck_cluster_fails_a_test_that_only_compares_histories(protocol, mon
 
 
 @pytest.mark.parametrize("protocol", [SilentAfterRestart, "recovered-value-not-proposed"])
-def test_it_also_fails_with_the_adversarial_pump(protocol, monkeypatch):
+def test_a_stuck_cluster_fails_with_the_adversarial_pump(protocol, monkeypatch):
     monkeypatch.setattr(SafetyViolation, "details", "")
 
     with pytest.raises(SafetyViolation, match="liveness"):
         check(runs(with_deadlines(protocol, pump="adversarial")), examples=20)
 
 
-def test_a_late_cluster_does_not():
+def test_fuzz_finds_a_stuck_cluster_with_the_adversarial_pump():
+    keys = {"protocol": SilentAfterRestart, "pump": "adversarial", "requests": 6}
+
+    report = fuzz(seeds=40, jobs=1, max_failures=1, shrink=False, **keys)
+
+    assert [bug.failure.check for bug in report.bugs] == ["liveness"]
+
+
+def test_a_late_cluster_does_not_fail():
     strategy = runs(with_deadlines(Late, requests=1), ignore="all")
     verdicts = []
 
