@@ -110,11 +110,15 @@ def take_step(
         case "row":
             x, y, text = dice.choice(before["rows"])
             page.mouse.click(x, y)
-            return lambda after: bool(after["here"] == text)
+            return lambda after: bool(
+                after["here"] == text.replace(f"slot {after['slot']}: ", "", 1)
+            )
         case _:
             place = dice.randrange(len(before["steps"]))
-            page.locator("#steps .step").nth(place).dispatch_event("click")
-            return lambda after: "later" not in after["steps"][place]
+            step = page.locator("#steps .step").nth(place)
+            text = step.text_content()
+            step.dispatch_event("click")
+            return lambda _: page.locator("#steps .here .step").text_content() == text
 
 
 def assert_shows(shown: Shown, moments: Moments, first_slot) -> None:

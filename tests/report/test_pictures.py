@@ -15,6 +15,7 @@ from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.paxos.view.paxos_wording import PaxosWording
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.mermaid import mermaid_of
+from paxos_des.report.run_overview import Overview
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.timeline import with_deliveries
 from paxos_des.search.failures import Failure
@@ -169,3 +170,17 @@ def test_a_summary_names_nodes_that_are_down_from_the_start() -> None:
     run = simulate(Scenario(failed_acceptors=2, requests=1), seed=0)
 
     assert "2 nodes down from the start" in run.explain()
+
+
+def test_the_caption_begins_with_leaders_and_omits_long_lists_of_links():
+    links = [[f"acceptor-{number}", f"leader-{number}"] for number in range(3)]
+    cuts = [
+        {"event": "nemesis", "action": "cut", "time_us": 5, "node": node, "peer": peer}
+        for node, peer in links
+    ]
+    leads = {"event": "primary", "time_us": 0, "node": "leader-0", "primary": "leader-0"}
+
+    assert list(Overview([], [leads, *cuts], 10).sentences()) == [
+        "Leaders: leader-0 all the time.",
+        "Faults: several links cut from 5 µs on.",
+    ]

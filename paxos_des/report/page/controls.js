@@ -24,12 +24,12 @@ function stepBy(by) {
   go({ event: event ?? view.event }, "replaceState");
 }
 
-/** Step on at intervals. Like any control, each of these steps stops the playing, so it starts anew. */
+/** Take a step and schedule the next one, which any change of the view cancels. */
 function play() {
-  if (view.event === events.at(-1)) go({ event: 0 });
+  const isAtEnd = () => view.event === events.at(-1);
+  if (isAtEnd()) go({ event: 0 });
   else stepBy(1);
-  if (view.event === events.at(-1)) return;
-  playTimer = setTimeout(play, PLAY_MS);
+  playTimer = setTimeout(isAtEnd() ? stopPlaying : play, PLAY_MS);
   byId("play").textContent = "Stop";
 }
 
