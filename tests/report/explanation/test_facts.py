@@ -216,7 +216,9 @@ class LearnsLongValue(Node):
 
 
 def test_values_that_read_the_same_are_shown_where_they_differ():
-    assert "value[99]: 0 → 1" in simulate(Scenario(protocol=LearnsLongValue, nodes=2)).explain()
+    text = simulate(Scenario(protocol=LearnsLongValue, nodes=2)).explain()
+
+    assert re.findall(r"(?m)^([AB]) = .* 98, (\d), 0, 1,", text) == [("A", "0"), ("B", "1")]
 
 
 class Impatient(Node):
