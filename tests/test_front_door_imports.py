@@ -13,7 +13,6 @@ EXCEPTIONS = {
     "experiments/children.py",  # shares the package's pool, which is silent after Ctrl-C
     # These measure inner parts of the package.
     "experiments/bench/reading.py",
-    "experiments/bench/stock.py",
     "experiments/detection/kinds.py",
     "experiments/detection/proofs.py",
     "experiments/detection/run.py",

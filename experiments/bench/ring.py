@@ -2,9 +2,10 @@
 
 from typing import Any, NamedTuple
 
-from experiments.bench.plain_simpy import IN_FLIGHT
 from paxos_des import Node, Scenario, simulate
 
+IN_FLIGHT = 100
+"""The number of messages on their way at any time: each one that arrives sends the next."""
 NEXT = {f"node-{index}": f"node-{(index + 1) % 5}" for index in range(5)}
 PER_NODE = IN_FLIGHT // len(NEXT)
 

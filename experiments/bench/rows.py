@@ -7,9 +7,9 @@ from importlib.metadata import version
 from importlib.util import find_spec
 from typing import Literal
 
-from experiments.bench import plain_simpy, short_run, work
+from experiments.bench import plain_simpy, work
 from experiments.bench.commands import COMMANDS
-from experiments.bench.measure import Recording, Sample, Spread, Work, beside_bare
+from experiments.bench.measure import Recording, Sample, Spread, beside_bare
 from experiments.bench.ring import ring_on_musil, ring_on_paxos_des
 
 MEMORY_MIB_MAX = 256
@@ -83,36 +83,15 @@ class Row:
 
 
 def rows_of(sizes: Sizes) -> tuple[Row, ...]:
-    return (*_plain_rows(sizes), *_own_rows(sizes), *_short_rows(sizes))
-
-
-def _plain_rows(sizes: Sizes) -> Iterator[Row]:
-    messages = sizes.plain_messages
-    works: tuple[tuple[str, str, Work], ...] = (
-        (
-            "bare SimPy: one process, one `Timeout` after the other",
-            "events",
-            partial(plain_simpy.bare, 2 * sizes.timeouts),
-        ),
-        (
-            "stock SimPy, no Paxos: a process for each message",
-            "messages",
-            partial(plain_simpy.process_per_message, messages),
-        ),
-        (
-            "stock SimPy, no Paxos: a process for each message, then a `Store`",
-            "messages",
-            partial(plain_simpy.store_per_receiver, messages),
-        ),
-        (
-            "scenario `2009`, on stock SimPy: the same roles, no checks, no digest",
-            "messages",
-            work.stock_2009,
+    bare = Row(
+        name="bare SimPy: one process, one `Timeout` after the other",
+        unit="events",
+        reading="speed",
+        sample=partial(
+            beside_bare, partial(plain_simpy.bare, 2 * sizes.timeouts), timeouts=sizes.timeouts
         ),
     )
-    for name, unit, measured in works:
-        sample = partial(beside_bare, measured, timeouts=sizes.timeouts)
-        yield Row(name=name, unit=unit, reading="speed", sample=sample)
+    return bare, *_own_rows(sizes)
 
 
 def _own_rows(sizes: Sizes) -> Iterator[Row]:
@@ -134,19 +113,3 @@ def _own_rows(sizes: Sizes) -> Iterator[Row]:
         reading="cost",
         sample=partial(beside_bare, partial(work.duels, sizes.seeds), timeouts=sizes.timeouts),
     )
-
-
-def _short_rows(sizes: Sizes) -> Iterator[Row]:
-    works = {
-        "paxos_des: checks and digest": short_run.short_runs_on_paxos_des,
-        "stock SimPy": short_run.short_runs_on_simpy,
-    }
-    if find_spec("musil"):
-        works[f"musil {version('musil')}"] = short_run.short_runs_on_musil
-    for name, measured in works.items():
-        yield Row(
-            name=f"a short run of a custom protocol, on {name}",
-            unit="runs",
-            reading="cost",
-            sample=partial(beside_bare, partial(measured, sizes.seeds), timeouts=sizes.timeouts),
-        )
