@@ -14,7 +14,7 @@ from paxos_des.node.runtime.commands import Operation, freeze
 from paxos_des.node.values import same_value
 from paxos_des.scenario.rules import OperationMix
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import ChoiceSource, canonical_json, stream_id
+from paxos_des.sim.choices import NO_NAME, ChoiceSource, canonical_json, stream_id
 
 
 def operation_of(
@@ -57,10 +57,12 @@ def _drawn_operation(
         return text
 
     place = (client,)
-    drawn = default = text_for(f"{client}/{sequence}")
-    if chooser.operations is not None:
-        drawn = text_for(chooser.operations.bits(stream_id("operation", place), sequence))
-    name = chooser.name_next(place, {"sequence": sequence})
+    name, random = chooser.name_next(place, {"sequence": sequence}), chooser.operations
+    drawn = default = ""
+    if random is None or name is not NO_NAME:  # otherwise nothing needs the default
+        drawn = default = text_for(f"{client}/{sequence}")
+    if random is not None:
+        drawn = text_for(random.bits(stream_id("operation", place), sequence))
     found = chooser.answer("operation", place, name, drawn, default)
     try:
         return freeze(msgspec.json.decode(found))

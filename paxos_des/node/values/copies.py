@@ -35,7 +35,7 @@ _Copies = dict[int, object] | None
 
 def is_constant(value: object) -> bool:
     """Return whether no part of a value can change."""
-    return id(value) in _CONSTANTS or IS_CONSTANT[type(value)](value)
+    return type(value) in SCALARS or id(value) in _CONSTANTS or IS_CONSTANT[type(value)](value)
 
 
 def has_many_constants(parts: Any) -> bool:
@@ -49,7 +49,7 @@ def has_many_constants(parts: Any) -> bool:
 _CONSTANT_ITEMS = ItemCache(is_constant)
 
 
-def _are_constant(parts: Iterable[object]) -> bool:
+def are_constant(parts: Iterable[object]) -> bool:
     for part in parts:
         if type(part) not in SCALARS and id(part) not in _CONSTANTS and not _is_new_constant(part):
             return False
@@ -60,7 +60,7 @@ def _is_new_constant(part: Any) -> bool:
     """Examine a part that is not in `_CONSTANTS`, and add it if it cannot change."""
     if type(part) is tuple and len(part) >= LONG:  # it is mostly made for one message
         return _is_long_constant(part)
-    if not (_are_constant(part) if type(part) is tuple else IS_CONSTANT[type(part)](part)):
+    if not (are_constant(part) if type(part) is tuple else IS_CONSTANT[type(part)](part)):
         return False
     if len(_CONSTANTS) >= _CONSTANTS_MAX:
         _CONSTANTS.clear()
@@ -71,7 +71,7 @@ def _is_new_constant(part: Any) -> bool:
 def _is_long_constant(parts: Iterable[object]) -> bool:
     if has_many_constants(parts):
         return all(_CONSTANT_ITEMS.map(is_constant, parts))
-    return _are_constant(parts)
+    return are_constant(parts)
 
 
 def _write_test(kind: Any) -> str:
@@ -104,7 +104,7 @@ def sets_only_fields(kind: Any) -> bool:
 
 
 _IN_TESTS = {
-    "scalars": SCALARS, "constants": _CONSTANTS, "are_constant": _are_constant,
+    "scalars": SCALARS, "constants": _CONSTANTS, "are_constant": are_constant,
     "is_new_constant": _is_new_constant, "is_long_constant": _is_long_constant,
 }  # fmt: skip
 IS_CONSTANT = FunctionsByClass(_write_test, **_IN_TESTS)
@@ -161,7 +161,7 @@ def _copy_of_parts(value: Any, depth: int, copies: _Copies) -> Any:
     kind: Any = type(value)
     kind = _copied_as(kind) or kind
     if kind is dict:
-        if _is_long_constant(value.values()) and _are_constant(value):
+        if _is_long_constant(value.values()) and are_constant(value):
             return dict(value)
         return {
             _copy(key, depth, copies): _copy(part, depth, copies) for key, part in value.items()

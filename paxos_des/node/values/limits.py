@@ -14,7 +14,13 @@ from typing import Any
 
 from paxos_des.errors import LimitError, mismatch, refuse
 from paxos_des.node.values.classes import SCALARS, FactsByClass, fields_of
-from paxos_des.node.values.copies import CONSTANT_STRUCTS, LONG, has_many_constants, is_constant
+from paxos_des.node.values.copies import (
+    CONSTANT_STRUCTS,
+    LONG,
+    are_constant,
+    has_many_constants,
+    is_constant,
+)
 from paxos_des.node.values.item_cache import ItemCache
 from paxos_des.node.values.objects import LAYOUTS, built_in_scalar, is_array, undeclared_attributes
 from paxos_des.node.values.shared_parts import GAIN_MIN, HEIGHT_MIN
@@ -92,7 +98,7 @@ def _size_of_new(part: object, where: str, seen: dict[int, int]) -> int:
     size = seen[address] = 0  # for a reference that closes a cycle
     try:
         size = seen[address] = require_small(part, where, seen)
-        is_kept = is_constant(part)
+        is_kept = are_constant((part,))
     except RecursionError:  # copying decides how deep a value may be
         return size
     if is_kept:
