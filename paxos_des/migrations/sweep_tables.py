@@ -7,7 +7,7 @@ includes the wait for earlier slots. Up to version 5, latencies include the clie
 Up to version 6, the numbers of a run are wrong if a client is down. Up to version 9, a custom
 protocol's `quorum_up` depends on its replies. In version 10, a row with an `early_retry_violation`
 comes from a second run. Up to version 10, `may_hide_outages` needs the provenance.
-Up to version 11, the numbers include the start-up. Version 11 has the `found_connections` of each run.
+Up to version 11, the numbers include the start-up. Version 11 has each run's `found_connections`.
 """
 
 import json
