@@ -72,8 +72,7 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "stall_max_us",
         "clients_ask",
         "client_routing",
-        "early_retries",
-        "connections",
+        "warm_start",
         "recovery_bound",
         "timed_out",  # it may choose a command after its timeout
     }  # Paxos does not use them

@@ -129,7 +129,7 @@ KINDS: Mapping[str, Kind] = {
         },
     ),
     "biased-measurement": Kind(
-        "A sweep's throughput includes the start-up.", "Set the suggested key.",
+        "A sweep's run is too short for its faults.", "Set the suggested key.",
         skipped_by=dict.fromkeys(("run", "fuzz", "hypothesis", "explore"), "they measure nothing"),
     ),
     "input-assumption": Kind(

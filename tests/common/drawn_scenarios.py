@@ -169,7 +169,6 @@ def _free_keys(scale: Scale) -> Strategies:
         "failed_at_us": _one_of(0, 0, 5 * unit_us, 200 * unit_us),
         "failed_for_us": _mostly(None, unit_us, 100 * unit_us),
         "fault_jitter_us": _mostly(0, 20 * unit_us),
-        "horizon_jitter": _mostly("off", "on"),
         "failed_order": _one_of("index", "nearest", "farthest", "random"),
         "failure_probability": _mostly(0, 0.3, 1),
         "gap_timeout_us": time(50, 10, 10_000),

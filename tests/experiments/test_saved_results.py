@@ -11,6 +11,7 @@ from paxos_des.sweep import read_plan, sweep
 
 TABLES = sorted((Path(__file__).parents[2] / "experiments").glob("*/results/*.parquet"))
 FILE_COLUMNS = ["failure"]  # a path, which depends on the output directory
+RETIRED_COLUMNS = ["start_up_latency_us", "found_connections", "early_retry_violation"]
 
 
 def middle_point(vary):
@@ -35,6 +36,7 @@ def test_the_first_seed_gives_the_saved_rows(path):
     vary = sized(ci=middle_point(plan["vary"]), full=plan["vary"])
     keys = [*vary, "seed"]
     saved = pd.read_parquet(path).drop(columns=FILE_COLUMNS).set_index(keys)
+    saved = saved.drop(columns=RETIRED_COLUMNS, errors="ignore")
 
     rerun = sweep(**plan | {"vary": vary, "replications": 1}).set_index(keys)
 

@@ -595,7 +595,7 @@ def test_open_arrivals_keep_requests_coming_in_an_outage(seed, tmp_path):
 
 def test_a_run_with_too_few_nodes_stands_only_for_those_with_the_same_ones_down():
     scenario = SPARSE.replace(protocol=Echo, nodes=3, failure_probability=0.7, **CLOSED)
-    scenario = scenario.replace(request_timeout="3s")  # no early retries
+    scenario = scenario.replace(request_timeout="3s")
 
     table, _ = swept(scenario, replications=20)
     short, _ = swept(scenario.replace(**SHORT), replications=20)

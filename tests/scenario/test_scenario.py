@@ -94,8 +94,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "stall_max_us",
         "clients_ask",
         "client_routing",
-        "early_retries",
-        "connections",
+        "warm_start",
         "recovery_bound",
         "timed_out",
         "failure_probability",
@@ -103,7 +102,6 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "failed_for_us",
         "failed_order",
         "fault_jitter_us",
-        "horizon_jitter",
         "check_quorum",
         "bandwidth",
     )

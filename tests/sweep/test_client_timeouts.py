@@ -112,7 +112,7 @@ def row_of(keys, **settings):
         {"protocol": Echo, "failed_nodes": 2, "max_in_flight": 1, "request_timeout": "200ms"},
         {"protocol": Echo, "failed_nodes": 1, "client_retries": "off"},
         {"protocol": Echo, "drop": 0.2},
-        {"protocol": OnlyFirst, "request_timeout": "2s"},  # no early retries
+        {"protocol": OnlyFirst, "warm_start": "off"},  # the client has to find the server
         TAKEOVER | {"heartbeat_timeout": "200ms"},
     ],
 )
@@ -161,7 +161,7 @@ def test_only_those_are_that_another_node_would_have_answered(keys):
 
 
 def test_only_requests_count_whose_deadline_is_after_the_takeover():
-    row = row_of(TAKEOVER | {"heartbeat_timeout": "1500ms"})
+    row = row_of(TAKEOVER | {"heartbeat_timeout": "1500ms", "warm_start": "off"})  # a fixed phase
 
     # Of 20 requests, those from 1 s on are lost. A new primary leads from about 2.45 s.
     assert (row["availability"], row["late_by_timeout"]) == (9 / 20, 6 / 20)
@@ -188,7 +188,7 @@ def test_a_primary_has_its_quorum_for_phase_2_also_while_nobody_asks():
     faults = [{"at": "1010ms", "crash": f"acceptor-{one}", "duration": "50ms"} for one in range(3)]
 
     assert row_of({"quorums": "flexible 4 2", "faults": faults})["quorum_up"] == 1
-    assert row_of({"faults": faults})["quorum_up"] == pytest.approx(1 - 0.05 / 3)
+    assert row_of({"faults": faults})["quorum_up"] == pytest.approx(1 - 0.05 / 3.01)
 
 
 def test_reads_prove_no_quorum():

@@ -2,6 +2,7 @@
 
 import json
 import warnings
+from functools import partial
 from random import Random
 from typing import ClassVar, NamedTuple
 
@@ -394,13 +395,14 @@ def test_a_slow_or_busy_cluster_gets_each_request_once(keys):
 
 @pytest.mark.parametrize(
     "keys",
-    [{}, {"request_timeout": "2s"}, {"request_timeout": "3s"}, {"client_retries": "off"}],
+    [{}, {"request_timeout": "3s"}, {"client_retries": "off"}],
     ids=str,
 )
 def test_a_client_obeys_its_settings_and_is_reported_if_blocked(keys):
-    said = warnings_of(brief_sweep, {}, protocol=Leaderless, failed_nodes=1, **CLOSED, **keys)
+    run = partial(brief_sweep, {}, protocol=Leaderless, failed_nodes=1, **CLOSED, **keys)
 
-    assert ("blocked for the whole measurement" in said) if keys else not said
+    assert "blocked for the whole measurement" in warnings_of(run, warm_start="off")
+    assert not warnings_of(run)
 
 
 class KeepsServingReads(Node):
@@ -529,7 +531,7 @@ def test_a_param_that_no_protocol_declares_is_rejected():
 
 @pytest.mark.parametrize("failed_at", ["0ms", "100ms"])
 def test_perfect_runs_print_an_interval_if_a_failure_spared_the_primary(failed_at):
-    keys = ("failed_nodes=1", f"failed_at={failed_at}", "horizon=400ms")
+    keys = ("nodes=3", "failed_nodes=1", f"failed_at={failed_at}", "horizon=400ms")
     command = ("sweep", "--protocol", f"{__file__}:Elects", "--quick", "--deadline", "100ms")
 
     _, printed, _ = in_process(*command, "--jobs", "1", *(f"--set={key}" for key in keys))
@@ -549,7 +551,7 @@ def test_no_advised_election_timeout_is_below_the_heartbeat_interval(body, tmp_p
     (tmp_path / "own.py").write_text(f"{source}\nclass Own(Raft):\n    {body}\n")
     keys = {"protocol": f"{tmp_path}/own.py:Own", "request_timeout": "5ms", "horizon": "1s"}
 
-    said = warnings_of(sweep, {}, deadline="100ms", replications=3, **keys)
+    said = warnings_of(sweep, {}, deadline="100ms", replications=3, warm_start="off", **keys)
 
     assert "set params.election_timeout=0.075 " in said
 

@@ -6,13 +6,13 @@ import pandas as pd
 import pytest
 
 from paxos_des import InputError, Node
-from paxos_des.cli.main import main
 from paxos_des.sweep import compare, load_table, rerun, summarize, sweep
 
 SECOND = 1_000_000
 OUTAGE = {"acceptors": 3, "failed_acceptors": 2, "failed_for": "2s", "fault_jitter": "1s"}
 LIGHT = {"acceptors": 3, "interarrival_max": "400ms", "replications": 3, "diagnose": False}
 ONE_FAILS = {"failed_acceptors": 1, "failed_at": "1s"}
+COLD = {"warm_start": "off", "horizon": "4s"}
 SCRIPTED = {"faults": [{"at": "1s", "fail": "acceptor-0"}]}
 
 
@@ -32,7 +32,7 @@ def test_the_availability_in_an_outage_is_the_mean_over_all_phases():
     Of the 2 s of requests, the last 1 s - w meet their deadline, which is 37.5 % on average.
     """
     table = outages()
-    wait_s = -table["measured_from_us"] / SECOND % 0.5
+    wait_s = -(table["load_started_us"] + table["measured_from_us"]) / SECOND % 0.5
 
     assert list(table["availability"]) == pytest.approx(list((1 - wait_s) / 2), abs=0.05)
     assert_means(table, "availability", 0.375, 0.025)
@@ -53,6 +53,7 @@ def test_a_failover_takes_the_timeout_less_half_a_heartbeat_interval():
         {"faults.0.at": ["200ms", "210ms"]}, faults=[{"at": "200ms", "fail": "primary"}],
         fault_jitter="200ms", heartbeat_interval="200ms", heartbeat_timeout="500ms", acceptors=3,
         request_timeout="20ms", horizon="1200ms", deadline="600ms", replications=20, diagnose=False,
+        warm_start="off",
     )  # fmt: skip
 
     assert_means(table, "no_answer_us", 400_000, 20_000)
@@ -94,21 +95,22 @@ def test_the_mean_outage_of_a_simpy_protocol():
     ("keys", "does_start_move", "does_end_move"),
     [
         (ONE_FAILS, True, True),
-        (ONE_FAILS | {"horizon": "4s"}, True, False),
-        (ONE_FAILS | {"horizon": "4s", "horizon_jitter": "on"}, True, True),
-        (ONE_FAILS | {"warm_up": "500ms"}, False, True),
+        (ONE_FAILS | {"horizon": "4s"}, True, True),
+        (ONE_FAILS | {"warm_up": "500ms"}, True, True),
         (SCRIPTED, True, True),
-        (SCRIPTED | {"horizon": "4s"}, False, False),
-        (SCRIPTED | {"failed_leaders": 1, "failed_for": "500ms"}, False, True),
-        ({"faults": [{"at": "0s", "fail": "leader-0"}, *SCRIPTED["faults"]]}, False, True),
+        (SCRIPTED | {"failed_leaders": 1, "failed_for": "500ms"}, True, True),
+        (ONE_FAILS | COLD, True, False),
+        (ONE_FAILS | COLD | {"warm_up": "500ms"}, False, False),
+        (SCRIPTED | COLD, False, False),
     ],
 )
-def test_only_default_times_move_and_rerun_agrees(keys, does_start_move, does_end_move, tmp_path):
+def test_the_measured_time_moves_with_the_faults(keys, does_start_move, does_end_move, tmp_path):
     sweep({"fault_jitter": ["0s", "1s"]}, **LIGHT, **keys, out=tmp_path)
     table = load_table(tmp_path / "table.parquet")
 
     for index in (3, 4, 5):
-        offset_us = rerun(table, index).fault_offset_us  # it warns if the run differs
+        run = rerun(table, index)  # it warns if the run differs
+        offset_us = run.fault_offset_us - run.load_started_us
         times = table[["measured_from_us", "measured_until_us"]]
         moved_us = list(times.loc[index] - times.loc[0])
         assert offset_us > 0
@@ -118,7 +120,7 @@ def test_only_default_times_move_and_rerun_agrees(keys, does_start_move, does_en
 def test_jitter_leaves_a_row_alone_whose_fault_does_not_move():
     vary = {"failed_at": ["0s", "1s"], "fault_jitter": ["0s", "1s"]}
 
-    table = sweep(vary, failed_acceptors=1, failed_for="2s", **LIGHT)
+    table = sweep(vary, failed_acceptors=1, failed_for="2s", **LIGHT, **COLD)
 
     assert (set(table["measured_from_us"][:6]), table["simulated_us"][:6].nunique()) == ({0}, 1)
 
@@ -134,27 +136,23 @@ def test_a_sweep_resumes_only_with_the_same_jitter_and_horizon(tmp_path):
 
     pd.testing.assert_frame_equal(first, again)
     assert not has_simulated
-    assert run(fault_jitter="1s", horizon="4s")[1]
-    assert run(fault_jitter="500ms", horizon="4s")[1]
+    assert run(fault_jitter="1s", horizon="5s")[1]
+    assert run(fault_jitter="500ms", horizon="5s")[1]
 
 
 def test_a_horizon_that_leaves_some_offsets_unmeasured_is_rejected():
-    with pytest.raises(InputError, match=r"after 2 s \(failed_at plus fault_jitter\), got 3 s"):
-        sweep({}, **LIGHT, **ONE_FAILS, fault_jitter="1s", horizon="3s")
+    with pytest.raises(InputError, match="more than 3s, so that the sweep measures failed_at"):
+        sweep({}, **LIGHT, **ONE_FAILS, fault_jitter="1s", horizon="3s", warm_start="off")
 
 
-@pytest.mark.parametrize(
-    ("settings", "notes"),
-    [
-        ("failed_acceptors=1", 0),
-        ("failed_acceptors=1 failed_at=1s", 1),
-        ("failed_acceptors=1 failed_at=1s fault_jitter=1s", 0),
-        ('faults=[{at="1s",fail="acceptor-0"}]', 1),
-        ('faults=[{at="0s",fail="acceptor-0"}]', 0),
-        ('faults=[{at="1s",on={sends="Accepted"},fail="it"}]', 0),
-    ],
-)
-def test_the_command_notes_a_fixed_mid_run_fault(settings, notes, capsys):
-    main(["sweep", "--quick", "--jobs=1", *(f"--set={one}" for one in settings.split())])
+def test_a_sweep_samples_the_phase_of_a_heartbeat_without_jitter():
+    """The timeout of 200 ms runs from the last heartbeat, which is 0 to 100 ms before the fault."""
+    table = sweep(
+        {}, faults=[{"at": "100ms", "fail": "primary"}], heartbeat_interval="100ms",
+        heartbeat_timeout="200ms", request_timeout="10ms", horizon="600ms", deadline="400ms",
+        replications=20, diagnose=False,
+    )  # fmt: skip
 
-    assert capsys.readouterr().out.count("the same in every run") == notes
+    stalls_us = table["no_answer_us"]
+    assert stalls_us.mean() == pytest.approx(150_000, abs=25_000)
+    assert stalls_us.max() - stalls_us.min() > 70_000

@@ -11,6 +11,7 @@ from paxos_des.sweep.measured_time import measured_time
 
 STEADY = Scenario.named("steady").replace(interarrival_min="100ms", interarrival_max="100ms")
 FAILED = {"failed_acceptors": [2, 3]}
+WARM = " Times count from when the clients have warmed up."
 SECOND = 1_000_000
 
 
@@ -38,7 +39,7 @@ def test_each_point_begins_at_its_own_failure():
     table = sweep({"failed_at": ["1s", "4s"]}, STEADY.replace(failed_acceptors=3), replications=1)
 
     assert list(table["availability"]) == [0, 0]
-    assert measured_time(table) == "Measured: requests that arrive for 2 s from failed_at."
+    assert measured_time(table) == "Measured: requests that arrive for 2 s from failed_at." + WARM
     assert provenance_of(table)["warm_up"] == "failed_at"
 
 
@@ -49,31 +50,22 @@ def test_a_given_warm_up_and_horizon_are_kept():
     short = sweep(FAILED, late.replace(horizon="3s"), replications=1)
 
     assert list(mixed["availability"]) == [1, 0.5]
-    assert measured_time(mixed) == "Measured: requests that arrive from 0 µs to 2 s."
-    assert measured_time(short) == "Measured: requests that arrive from 1.05 s to 2 s."
+    assert measured_time(mixed) == "Measured: requests that arrive from 0 µs to 2.05 s." + WARM
+    assert measured_time(short) == "Measured: requests that arrive from 1.05 s to 2 s." + WARM
 
 
 def test_a_preset_makes_room_for_a_warm_up_that_would_leave_nothing():
     table = sweep(FAILED, STEADY.replace(failed_at="5s"), replications=1, warm_up="6s")
 
-    assert measured_time(table) == "Measured: requests that arrive from 6 s to 8 s."
+    assert measured_time(table) == "Measured: requests that arrive from 6 s to 8 s." + WARM
 
 
 @pytest.mark.parametrize("at", ["2500ms", "3s", "5s"])
 def test_a_horizon_that_leaves_no_time_is_refused(at):
-    with pytest.raises(InputError, match=r"nothing to measure.*\(failed_at\)"):
+    with pytest.raises(
+        InputError, match="horizon: expected more than .* measures failed_at, got 3s"
+    ):
         sweep(FAILED, STEADY.replace(failed_at=at, horizon="3s"), replications=1)
-
-
-@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-def test_the_reason_why_failed_at_has_no_effect_holds_for_all_points():
-    with pytest.warns(UserWarning, match="failed_at has no effect beyond .*: the run reaches its"):
-        sweep(
-            {"failed_acceptors": [0, 3]},
-            STEADY.replace(failed_at="5s"),
-            warm_up="0s",
-            replications=1,
-        )
 
 
 RANDOM = {"node": "acceptor-0", "time_to_failure": "200ms", "time_to_repair": "10ms"}
@@ -89,20 +81,23 @@ RANDOM = {"node": "acceptor-0", "time_to_failure": "200ms", "time_to_repair": "1
         {"faults": [{"at": "2500ms", "fail": "acceptor-1"}], "random_failures": [RANDOM]},
     ],
 )
-def test_a_fault_after_the_last_request_is_reported_with_a_horizon_that_shows_it(keys):
-    assert "fault at 2.5 s comes after the last measured request" in (sentence := said(**keys))
-    assert "(set horizon=4500ms)" in sentence
-    assert "after the last measured request" not in said(**keys, horizon="4500ms")
+def test_the_default_horizon_covers_the_last_fault_and_a_shorter_one_is_refused(keys):
+    table = sweep({}, STEADY.replace(**keys), replications=1, diagnose=False)
+
+    assert (table["measured_until_us"][0], table["late_fault_us"].count()) == (3_500_000, 0)
+    with pytest.raises(InputError, match="more than 3500ms, so that the sweep measures '"):
+        sweep({}, STEADY.replace(**keys, horizon="3500ms"), replications=1)
 
 
-def test_so_is_the_latest_of_several_also_beyond_the_horizon():
+def test_each_point_covers_its_own_failure_even_if_measuring_starts_before():
     scenario = STEADY.replace(failed_acceptors=3)
 
-    with pytest.warns(UserWarning, match=r"failed_at=5s, a fault at 5 s .*=7s\).*in 1 other comb"):
-        sweep({"failed_at": ["1s", "2500ms", "5s"]}, scenario, replications=1, warm_up="0s")
+    table = sweep({"failed_at": ["1050ms", "4050ms"]}, scenario, replications=1, warm_up="0s")
+
+    assert list(table["availability"]) == [10 / 20, 40 / 50]
 
 
-def test_so_is_a_fault_of_a_users_process():
+def test_a_late_fault_of_a_users_process_is_reported():
     def extend(cluster):
         cluster.env.call_at(2_500_000, lambda _: cluster.machines["acceptor-0"].fail(), None)
 

@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 
 import pandas as pd
+from collections import Counter
+
 import pytest
 from shell import ROOT, in_process
 
@@ -42,7 +44,11 @@ def test_each_row_has_the_counts_of_its_run_and_0_for_other_types():
     table = sweep({"protocol": protocols, "failed_acceptors": [0, 3]}, acceptors=5, **BRIEF)
 
     for index, row in table.iterrows():
-        counts, sent = counts_of(row), rerun(table, index).stats.messages
+        run, sent = rerun(table, index), Counter()
+        for event in run.trace:
+            if event["event"] == "send" and event["time_us"] > run.load_started_us:
+                sent[event["message"]["type"]] += len(event["to"])
+        counts = counts_of(row)
         assert counts == {name: sent.get(name, 0) for name in counts}
         assert sum(counts.values()) == sum(sent.values()) > 0
     assert 0 in list(table["messages.Accepted"])

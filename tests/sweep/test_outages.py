@@ -41,14 +41,14 @@ def down(at, node="node-0", **rest):
     [
         ({}, "0us", 2, False),  # idle for 98 ms of 100
         ({"requests": 3}, "0us", 2, False),  # idle at the end
-        # From the first request, at 100 ms, until the client has connected and got a response.
-        ({"faults": [down("0us", duration="450ms")]}, "0us", 396.5, False),
-        ({"faults": [down("0us", duration="450ms")]}, "300ms", 196.5, False),
+        # From the first request, at 100 ms, until the one at 500 ms gets a response.
+        ({"faults": [down("0us", duration="450ms")]}, "0us", 402, False),
+        ({"faults": [down("0us", duration="450ms")]}, "300ms", 202, False),
         ({"faults": [down("0us", duration="450ms")], "request_timeout": "200ms"}, "1s", 2, False),
-        ({"failed_nodes": 1}, "0us", 2_900, True),
+        ({"failed_nodes": 1}, "0us", 3_000, True),
         ({"failed_nodes": 1}, "1s", 2_000, True),
-        ({"failed_nodes": 1, "failed_at": "2550ms"}, "0us", 400, True),
-        ({"failed_nodes": 1, "faults": [down("600ms", "client-0")]}, "0us", 500, True),
+        ({"failed_nodes": 1, "failed_at": "2550ms"}, "0us", 1_950, True),  # the run takes 4.55 s
+        ({"failed_nodes": 1, "faults": [down("600ms", "client-0")]}, "0us", 600, True),
         ({"faults": [down("0us", duration="450ms")], "client_retries": "off",
           "request_timeout": "30ms"}, "0us", 4 * 30 + 2, False),
     ],
@@ -91,7 +91,7 @@ def test_a_point_records_that_it_resets_a_key():
     assert point["changes"] == {
         "failed_at": "0us",
         "client_routing": "sticky",
-        "early_retries": "off",
+        "warm_start": "on",
     }
 
 

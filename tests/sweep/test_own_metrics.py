@@ -28,7 +28,11 @@ def failing_at(time_us):
 
 
 def answers(factor=1, time_us=550_000, **more):
-    metrics = {"answers": lambda run: factor * sum(one["event"] == "complete" for one in run.trace)}
+    def count(run):
+        times_us = [one["time_us"] for one in run.trace if one["event"] == "complete"]
+        return factor * sum(time_us > run.load_started_us for time_us in times_us)
+
+    metrics = {"answers": count}
     arguments = {"metrics": metrics, "extend": failing_at(time_us), "replications": 1} | more
     return sweep({"acceptors": [1, 3]}, SHORT, **arguments)
 

@@ -122,15 +122,15 @@ def test_the_command_adds_only_what_the_sweep_chose(arguments, start):
     document = json.loads(in_process("sweep", *arguments.split(), *BRIEF)[1])
     rest = document["worst_command"].removeprefix(f"paxos-des run {start} ")
 
-    keys = {word.partition("=")[0] for word in shlex.split(rest)} - {"connections"}
+    keys = {word.partition("=")[0] for word in shlex.split(rest)}
 
     assert keys == {"--seed", "0", *document["chosen"], *["--set"] * bool(document["chosen"])}
 
 
-@pytest.mark.parametrize("kind", ["crash", "wipe"])
-def test_the_command_leaves_out_a_fault_after_the_horizon(kind):
-    fault = f'--set=faults=[{{at="4s", {kind}="acceptor-0"}}]'
-    printed = in_process("sweep", fault, "--vary=horizon=400ms", *BRIEF, "--out=out")[1]
+def test_the_command_leaves_out_the_end_of_a_fault_after_the_horizon():
+    faults = '[{at="100ms", crash="acceptor-0"}, {at="4s", heal="all"}]'
+    options = f"--set=faults={faults}", "--vary=horizon=400ms", *BRIEF, "--out=out"
+    printed = in_process("sweep", *options)[1]
 
     code, again, told = in_process(*shlex.split(json.loads(printed)["worst_command"])[1:], "--json")
 

@@ -233,7 +233,7 @@ def test_requests_that_never_left_the_client_count():
 
     assert (row["unanswered"], row["availability"], row["throughput"]) == (20, 0, 0)
     assert list(row["latency_us"]) == list(range(2_900_000, 999_999, -100_000))
-    assert list(row["client_wait_us"]) == [0, *row["latency_us"][1:]]
+    assert list(row["client_wait_us"]) == list(row["latency_us"])  # behind the warm-up's request
 
 
 def test_a_closed_loop_that_is_blocked_since_the_warm_up_is_not_available():
@@ -245,4 +245,7 @@ def test_a_closed_loop_that_is_blocked_since_the_warm_up_is_not_available():
 
 
 def test_idle_time_after_the_last_answer_does_not_lower_the_throughput():
-    assert only_row(EVERY_100_MS.replace(requests=5))["throughput"] == pytest.approx(10)
+    assert only_row(EVERY_100_MS.replace(requests=5, warm_start="off"))[
+        "throughput"
+    ] == pytest.approx(10)
+    assert only_row(EVERY_100_MS.replace(requests=9))["throughput"] == pytest.approx(10, rel=0.01)

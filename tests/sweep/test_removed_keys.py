@@ -1,0 +1,80 @@
+"""Files with `early_retries`, `connections` or `horizon_jitter`, as version 0.13 wrote them."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from projects import separate_project
+from shell import in_process
+
+from paxos_des import Scenario, simulate
+from paxos_des.search import Failure, replay_failure
+from paxos_des.search.fixes import verdict
+from paxos_des.sweep import load_table, read_plan, rerun, summarize, sweep
+
+pytestmark = [pytest.mark.unbudgeted("release"), pytest.mark.usefixtures("no_fresh_process")]
+
+
+@pytest.fixture(autouse=True)
+def _project(tmp_path, monkeypatch):
+    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", verdict.SIMILAR_EVENTS // 40)
+    folder = shutil.copytree(Path(__file__).parent / "written_by_0_13", tmp_path / "project")
+    with separate_project(folder, monkeypatch):
+        yield
+
+
+def edit(old, new):
+    file = Path("counter.py")
+    file.write_text(file.read_text(encoding="utf-8").replace(old, new), encoding="utf-8")
+
+
+def test_a_table_opens_whole_and_a_rerun_says_that_it_differs():
+    table = load_table("table.parquet")
+
+    assert list(summarize(table)["violated"]) == [0, 1]
+    assert json.loads(table["found_connections"][0])[0]["node"] == "node-0"
+    with pytest.warns(UserWarning, match="the run differs from its row in verdict"):
+        rerun(table, 1)
+
+
+def test_a_plan_runs_and_names_the_keys_to_remove():
+    with pytest.warns(UserWarning, match="remove .*(horizon_jitter|early_retries)"):
+        table = sweep(**read_plan("plan.toml"))
+
+    assert list(table["availability"]) == [1, 1]
+
+
+def test_clients_that_waited_for_their_connections_warm_up_instead():
+    with pytest.warns(UserWarning, match="remove connections"):
+        scenario = Scenario.load("scenario.toml")
+
+    assert simulate(scenario, seed=1).load_started_us > 350_000
+
+
+def test_a_trace_is_shown_and_checked():
+    assert "client-0 #2 increment" in in_process("show", "connections.jsonl")[1]
+    assert in_process("check", "connections.jsonl", "--trust")[0] == 0
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("name", ["connects-at-once", "connects-later", "early-retry"])
+def test_a_failure_does_not_pass_while_its_bug_is_there(name):
+    assert replay_failure(f"{name}.json").verdict != "ok"
+
+    edit("def count(", "# A comment\ndef count(")
+
+    assert replay_failure(f"{name}.json").verdict != "ok"
+
+
+def test_a_failure_whose_client_connected_at_once_is_the_same_run():
+    failure = Failure.load("connects-at-once.json")
+
+    assert failure.replay().digest == failure.digest
+
+
+def test_a_fix_of_a_failure_with_early_retries_needs_confirming():
+    edit("start_s = 0.35", "start_s = 0")
+
+    with pytest.warns(UserWarning, match="saved under earlier rules"):
+        replay_failure("early-retry.json")
