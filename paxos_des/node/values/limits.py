@@ -59,7 +59,7 @@ def require_small(value: Any, where: str, seen: dict[int, int] | None = None) ->
     LimitError
         If a whole value is too large.
     """
-    parts = value if type(value) in _SEQUENCES else _PARTS[type(value)](value)
+    parts: Collection[Any] = value if type(value) in _SEQUENCES else _PARTS[type(value)](value)
     size, visited = ITEM_BYTES * len(parts), seen
     if size > VALUE_BYTES_MAX:
         parts = ()
