@@ -7,7 +7,9 @@ from paxos_des.migrations.first_failures import translate_failure
 from paxos_des.migrations.first_scenarios import is_old_scenario
 from paxos_des.migrations.rule_versions import rules_of
 
-_LAST_WITH_EARLY_RETRIES = 5
+NEEDS_EARLY_RETRIES = 0
+"""The rules of a failure that may depend on retries which no client makes any more."""
+_LAST_WITH_EARLY_RETRIES, _FIRST_EARLY_RETRY_US = 5, 100_000
 _EARLY_RETRIES = {"early_retries": "on", "request_timeout": "2s", "client_retries": "on"}
 """With these defaults, a custom protocol's sticky client retried its first requests early."""
 
@@ -19,12 +21,14 @@ def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any
     return {key: value for key, value in document.items() if key != "core"}
 
 
-def rules_of_failure(keys: Mapping[str, Any], version: object) -> int:
-    """Return the version of the rules that made a failure. Early retries count as an old rule."""
+def rules_of_failure(keys: Mapping[str, Any], version: object, violated_us: int) -> int:
+    """Return the version of the rules that made a failure, or else `NEEDS_EARLY_RETRIES`."""
     is_old = isinstance(version, int) and version <= _LAST_WITH_EARLY_RETRIES
     is_sticky = keys.get("client_routing") == "sticky" and "nodes" in keys
-    if is_old and is_sticky and all(keys.get(key, it) == it for key, it in _EARLY_RETRIES.items()):
-        return rules_of({**keys, "early_retries": "on"})
+    has_defaults = all(keys.get(key, value) == value for key, value in _EARLY_RETRIES.items())
+    may_have_retried = keys.get("rules", 1) != 1 and violated_us >= _FIRST_EARLY_RETRY_US
+    if is_old and is_sticky and has_defaults and may_have_retried:
+        return NEEDS_EARLY_RETRIES
     return rules_of(keys)
 
 

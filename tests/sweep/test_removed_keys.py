@@ -76,5 +76,11 @@ def test_a_failure_whose_client_connected_at_once_is_the_same_run():
 def test_a_fix_of_a_failure_with_early_retries_needs_confirming():
     edit("start_s = 0.35", "start_s = 0")
 
-    with pytest.warns(UserWarning, match="saved under earlier rules"):
-        replay_failure("early-retry.json")
+    assert "may have needed early retries" in replay_failure("early-retry.json").reason
+
+    file = Path("early-retry.json")
+    document = json.loads(file.read_bytes())
+    document["found"]["fixed"] = True
+    file.write_text(json.dumps(document), encoding="utf-8")
+
+    assert replay_failure(file).verdict == "ok"
