@@ -5,15 +5,16 @@
 import sys
 from collections.abc import Iterable
 from heapq import heappush
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import simpy
 from simpy.events import NORMAL, EventPriority
 
-from paxos_des.node import Node, Receive, Sleep
+from paxos_des.node import Node, Receive, Sleep, Write
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.node.time_unit import SECOND_US
+from paxos_des.node.values.limits import VALUE_BYTES_MAX, require_small
 from paxos_des.node.wait_events import WaitEvent
 from paxos_des.sim.node_env.node_environment import NodeEnvironment
 from paxos_des.sim.node_env.receives import waiters_of
@@ -37,6 +38,19 @@ class StoppedRuntime(Runtime):
         if UnknownNumber in (type(low_us), type(high_us)):
             low_us, high_us = _range_of(low_us, high_us)
         super().set_timer(timer, low_us, high_us, is_steady=is_steady)
+
+    def send(self, to: Any, message: Any, waits: object = True) -> None:  # noqa: FBT002 - as in `Node.send`
+        self._require_tree(message, "send")
+        super().send(to, message, waits)
+
+    def write(self, write: Write) -> None:
+        self._require_tree(write, "storage")
+        super().write(write)
+
+    def _require_tree(self, value: object, where: str) -> None:
+        """Refuse a chain of shared parts that a run allows. The key of a state visits each path."""
+        if require_small(value, where) > VALUE_BYTES_MAX:
+            cast("Probe", self.platform).unsupported("a value doubles by sharing its parts")
 
 
 def _range_of(low: Any, high: Any) -> tuple[Any, Any]:

@@ -8,9 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.errors import LimitError
+from paxos_des.errors import InputError, LimitError
 from paxos_des.node.values import limits
 from paxos_des.node.values.sizes import wire_size_of
+from paxos_des.search import explore
 
 
 @dataclass(frozen=True)
@@ -117,6 +118,20 @@ def test_a_chain_of_certified_blocks_is_allowed_until_it_is_too_deep_to_encode()
     assert limits.require_small(chain_of(300), "send") > 2**300
     with pytest.raises(LimitError):
         limits.require_small(chain_of(401), "send")
+
+
+class Echoes(Node):
+    def on_start(self):
+        if self.name == "node-0":
+            self.send(self.peers, chain_of(30))
+
+    def on_message(self, sender, message):
+        pass
+
+
+def test_an_exploration_refuses_a_chain_instead_of_visiting_each_path():
+    with pytest.raises(InputError, match=r"sharing its parts \(test_value_limits.py, line"):
+        explore(Scenario(protocol=Echoes, nodes=2, requests=0))
 
 
 def test_the_wire_size_of_shared_parts_takes_linear_time():
