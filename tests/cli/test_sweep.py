@@ -122,7 +122,7 @@ def test_failures_by_chance_are_printed_with_intervals_and_the_measured_time(tmp
         (("--vary", "drop"), "--vary: expected KEY=VALUES, got 'drop'"),
         (("--vary", "drop=0", "--vary", "drop=0.1"), "expected each key once"),
         (("--vary", "acceptors=0:99999999999"), "at most 100,000 values"),
-        (("--vary", "requests=1:100", "--replications", "2000000"), "at most 100,000,000 runs"),
+        (("--vary", "requests=1:100", "--replications", "2000000"), "at most 10,000,000 runs"),
         (("--vary", "drop=0", "--deadline", "3"), "deadline: expected a duration"),
         (("--vary", "failed_acceptors=0..3"), "0:4 for 0 to 3"),
         (("--vary", "failed_acceptors=0-3"), "0:4 for 0 to 3"),
