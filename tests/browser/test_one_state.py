@@ -203,7 +203,7 @@ def test_a_delay_leads_to_the_message_that_it_delays(open_page):
         delay.click()
         expect(delay).to_have_attribute("aria-current", "step")
         nodes = set(re.findall(r"[a-z]+-\d", delay.text_content()))
-        receiver, sender = re.search(r"· (\S+): .* from (\S+),", page.inner_text("#now")).groups()
+        receiver, sender = re.search(r"· (\S+): .* from ([\w-]+)", page.inner_text("#now")).groups()
         assert {receiver, sender} <= nodes
 
 
