@@ -42,20 +42,22 @@ def _own_operation(
     return operations[texts.index(found)]
 
 
+def drawn_text(draw: Callable[..., object], client: NodeId, sequence: int, seed: int | str) -> str:
+    """Return, as JSON, the operation that a user's function draws with a seed."""
+    operation = draw(Random(seed), client, sequence)  # noqa: S311 - it has to be reproducible
+    text = canonical_json(freeze(operation))
+    if not same_value(operation, msgspec.json.decode(text)):
+        refuse(TypeError(mismatch("operations", "a plain tuple", short_repr(operation))))
+    return text
+
+
 def _drawn_operation(
     draw: Callable[..., object], client: NodeId, chooser: ChoiceSource, sequence: int
 ) -> Operation:
     """Let a user's function choose an operation. A schedule holds the operation itself, so that a
     reader sees it.
     """
-
-    def text_for(seed: int | str) -> str:
-        operation = draw(Random(seed), client, sequence)  # noqa: S311 - it has to be reproducible
-        text = canonical_json(freeze(operation))
-        if not same_value(operation, msgspec.json.decode(text)):
-            refuse(TypeError(mismatch("operations", "a plain tuple", short_repr(operation))))
-        return text
-
+    text_for = partial(drawn_text, draw, client, sequence)
     place = (client,)
     name, random = chooser.name_next(place, {"sequence": sequence}), chooser.operations
     drawn = default = ""

@@ -6,29 +6,36 @@ again, with the same seeds and their new numbers.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from operator import attrgetter
-from random import Random as UsersRandom
+from typing import Any
 
 from msgspec.structs import replace
 
 from paxos_des.checks.linearizability import own_model
+from paxos_des.cluster.operations import drawn_text
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.node.runtime.commands import Operation, freeze
+from paxos_des.node.runtime.commands import Operation
 from paxos_des.node.values import same_value
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.triggers import PlainValue
 from paxos_des.sim.choices import Random, canonical_json
+from paxos_des.support.own_errors import raise_unless_users
 
-CANDIDATES, REQUESTS_MAX = 12, 64
-"""No two requests of a run share a seed: a protocol may rely on random values being unique."""
+CANDIDATES, REQUESTS_MAX = 12, 30
+"""The preset `own` has as many requests, so a protocol may have no room for more. No two requests
+of a run share a seed: a protocol may rely on random values being unique."""
 
 
-def _draw(function: Callable[..., object], seed: int, client: NodeId, number: int) -> PlainValue:
-    return PlainValue(canonical_json(freeze(function(UsersRandom(seed), client, number))))  # noqa: S311
+def _draw(function: Any, seed: int, client: NodeId, number: int) -> PlainValue | None:  # noqa: ANN401
+    try:
+        return PlainValue(drawn_text(function, client, number, seed))
+    except Exception as error:  # noqa: BLE001 - it is reported when a client calls the function
+        raise_unless_users(error)
+        return None
 
 
 class OperationPicker:
@@ -58,8 +65,8 @@ class OperationPicker:
             return None
         if callable(self._declared):
             first = CANDIDATES * next(self._seeds)
-            seeds = range(first, first + CANDIDATES)
-            drawn = [_draw(self._declared, seed, client, number).value for seed in seeds]
+            found = (_draw(self._declared, first + n, client, number) for n in range(CANDIDATES))
+            drawn = [one.value for one in found if one]
         else:
             drawn = self._random.shuffled(self._declared)[:CANDIDATES]
 
@@ -67,7 +74,7 @@ class OperationPicker:
             is_read = same_value(self._state_after(operation), self._state)
             return is_read != writes, is_apart != (_key_of(operation) == self._key)
 
-        return PlainValue(canonical_json(max(drawn, key=fitness)))
+        return PlainValue(canonical_json(max(drawn, key=fitness))) if drawn else None
 
     def _state_after(self, operation: Operation) -> object:
         model, state = self._model, self._state
@@ -120,7 +127,6 @@ class Renumbering:
         for fault, client, number in _numbered(scenario) if self._seeds else ():
             seed = self._seeds.get(fault.operation)
             if seed is not None and (fault.operation, client, number) not in self._drawn:
-                assert callable(self._function), fault
                 operation = _draw(self._function, seed, client, number)
                 self._seeds.setdefault(operation, seed)
                 self._drawn.add((operation, client, number))

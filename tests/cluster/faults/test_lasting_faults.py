@@ -464,7 +464,7 @@ def test_faults_that_end_by_themselves_get_no_warning():
     ],
 )
 def test_a_search_says_if_no_fault_has_lasted(scenario, said):
-    sentences = [one for one in fuzz(scenario, 2).not_tried if "deadline" in one]
+    sentences = [one for one in fuzz(scenario, 2).not_tried if "the deadline" in one]
 
     assert [one[: len(said)] for one in sentences] == ([] if said is None else [said])
 

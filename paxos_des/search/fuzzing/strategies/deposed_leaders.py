@@ -32,7 +32,8 @@ from paxos_des.search.fuzzing.variation import CalmVariants, reshaped_delay, ste
 from paxos_des.sim.delays import median_us, range_of
 from paxos_des.sim.events import CompleteEvent, PrimaryEvent
 
-ROUNDS = 4
+ROUNDS, ROUND_REQUESTS = 4, 4
+"""A round needs at least so many requests."""
 STRETCH = 4
 """The victim is away for up to so many times the longest duration of the nemesis."""
 WORKLOAD_KEYS = (
@@ -161,7 +162,7 @@ class DeposedLeaders(MessageDirector):
             yield from self._complete(writes=True)
             yield from self._complete(writes=False)
             yield from self._wait(self._between(1, self._between(1, self._while_us + 1)))
-            if not self._has_fault_left():
+            if not self._has_fault_left() or REQUESTS_MAX - len(self.requests) < ROUND_REQUESTS:
                 break
             yield from self._cut_off(_Plot(**{key: choose(fields[key]) for key in fields}))
             if (yield from self._replace()):
@@ -174,7 +175,7 @@ class DeposedLeaders(MessageDirector):
 
     def _complete(self, *, writes: bool) -> _Script:
         """Send a request to the latest leader, and wait for the answer."""
-        yield from self._wait(self._while_us, lambda: len(self._waiting) < len(self._clients))
+        yield from self._wait(self._while_us, self._free_client)
         request = self._ask(self._leader, "any", writes=writes)
         yield from self._wait(self._plan.longest_us, lambda: request not in self._waiting.values())
 
@@ -217,8 +218,8 @@ class DeposedLeaders(MessageDirector):
             return not any(write in self._waiting.values() for write in writes)
 
         def has_news() -> bool:
-            has_client = len(self._waiting) < len(self._clients)
-            return is_done() or (has_client and (is_idle() or len(self._campaigns) > noticed))
+            is_due = is_idle() or len(self._campaigns) > noticed
+            return is_done() or (is_due and self._free_client() is not None)
 
         while not is_done() and self._env.now < end_us:
             rival = self._campaigns[-1][0] if self._campaigns else ""  # caches may never have one
@@ -270,10 +271,9 @@ class DeposedLeaders(MessageDirector):
         self._env.call_at(self._env.now + after_us, lambda _: next(self._script, None), None)
 
     def _ask(self, node: NodeId, route: _Route, *, writes: bool) -> _Request:
-        """Let a client that is not waiting for an answer send a request, if there is one."""
+        """Let a client send a request, if one is free."""
         request, script = _Request(route), self._cluster.script
-        client = next((one for one in self._clients if one not in self._waiting), None)
-        if client is None or script is None or len(self.requests) == REQUESTS_MAX:
+        if (client := self._free_client()) is None or script is None:
             return request
         if node not in (asked := self._cluster.scenario.names_asked):
             node = self._random.choice([one for one in asked if one not in self._side] or asked)
@@ -284,6 +284,11 @@ class DeposedLeaders(MessageDirector):
         self._numbers[client] += 1
         self._waiting[client] = request
         return request
+
+    def _free_client(self) -> NodeId | None:
+        free = (one for one in self._clients if one not in self._waiting)
+        client = min(free, key=self._numbers.__getitem__, default=None)
+        return client if self._numbers.total() < REQUESTS_MAX else None
 
     def _others(self) -> tuple[NodeId, ...]:
         return tuple(one for one in self._roles.servers if one not in self._side)

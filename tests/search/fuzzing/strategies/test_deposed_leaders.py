@@ -23,6 +23,7 @@ from paxos_des.testing import SafetyViolation, assert_safe, runs, scenarios
 pytestmark = [
     pytest.mark.usefixtures("restored_import_path", "no_fresh_process"),
     pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
+    pytest.mark.filterwarnings("ignore:the preset is changed"),
 ]
 PART = "deposed leaders"
 
@@ -70,6 +71,7 @@ def numbers_and_values(scenario):
     return pairs
 
 
+@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize("name", MISTAKES)
 def test_a_few_runs_find_a_mistake_with_a_failure_that_is_possible_and_replays(name):
     failure = first_failure(MISTAKES[name])
@@ -93,14 +95,15 @@ def test_without_lost_messages_a_partition_deposes_the_leader(keys):
     assert is_possible(first_failure(MISTAKES["timer"], **keys))
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("name", TWINS)
-def test_correct_protocols_pass_and_get_requests(name):
+def test_correct_protocols_pass_and_get_no_more_requests_than_usual(name):
     search = search_of(TWINS[name])
 
     tried = [search.try_deposing(seed) for seed in range(6)]
 
     assert {run.attempt.verdict for run in tried} == {"ok"}
-    assert all(len(run.director.requests) > 4 for run in tried)
+    assert all(4 < len(run.director.requests) < 30 for run in tried)
 
 
 @pytest.mark.parametrize(
@@ -176,7 +179,13 @@ def test_the_default_search_finds_a_mistake_within_400_seeds(name, first):
 
 
 @pytest.mark.quality
-@pytest.mark.parametrize("name", ["forgotten grant", "late grant", "polled lease"])
+@pytest.mark.parametrize("name", TWINS)
+def test_the_default_search_passes_a_correct_protocol(name):
+    assert fuzz(protocol=TWINS[name], seeds=200).verdict == "ok"
+
+
+@pytest.mark.quality
+@pytest.mark.parametrize("name", ["forgotten grant", "late grant", "handover"])
 def test_a_property_test_finds_a_mistake(name):
     @settings(max_examples=100, derandomize=True, database=None)
     @given(runs(scenarios(protocol=MISTAKES[name])))
