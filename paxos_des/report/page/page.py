@@ -70,6 +70,8 @@ SCRIPTS = (
 )  # fmt: skip
 COMPRESSION = 6
 ALTERNATIVES_MAX = 40
+EVENTS_IN_SHARED_STORY = 20_000
+"""Up to this size, a story with all states takes at most twice as long as that of a summary."""
 EVENTS_IN_NOTEBOOK = 5_000
 EVENTS_IN_PICTURE = 300_000
 """A notebook shows the page of a run up to the first size, and its picture up to the second."""
@@ -103,7 +105,7 @@ def explanation_for_page(run: Run) -> Explanation | None:
     """Return the summary of a short run, with the story that its page needs. For a long run, that
     story would keep the summary waiting.
     """
-    is_short = run.stats.events <= ROWS_WITH_ALTERNATIVES
+    is_short = run.stats.events <= EVENTS_IN_SHARED_STORY
     story = try_to_tell(run, attention_for_page(run)) if is_short else None
     return None if story is None else explanation_of(run, story)
 
@@ -116,7 +118,7 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
     if failure.violation.runaway not in (None, "handler_cpu_limit"):
         return False  # drawing a storm or a huge value takes longer than finding it
     try:
-        run = failure.replay()
+        run = failure.replay("trace")
         check_size_of(run)
         command = replay_as_found(failure, file, is_shared=True)
         inspect = opener(failure, file)(is_shared=True)

@@ -4,8 +4,10 @@ from paxos_des.errors import RunTooLongError
 from paxos_des.search.failures.size_limits import ENTRIES_MAX
 from paxos_des.support.text import warn_about_input
 
-QUICK_EVENTS_MAX = 100_000
-"""A report of this many trace events takes about 15 s, and time and memory grow linearly."""
+QUICK_EVENTS_MAX = 30_000
+"""A report of more trace events takes over ten seconds."""
+_EVENTS_PER_SECOND, _EVENTS_PER_MIB = 2_500, 80
+"""Measured with the starter. Nodes that hold more state take longer."""
 _ADVICE = "shorten the run, or save its trace and use `paxos-des show FILE --perfetto`"
 
 
@@ -21,7 +23,8 @@ def check_report_size(events: int, *, may_end_earlier: bool = False) -> None:
         raise RunTooLongError(message)
     if events > QUICK_EVENTS_MAX:
         warn_about_input(
-            f"this run has {events:,} trace events, and an HTML report of more than "
-            f"{QUICK_EVENTS_MAX:,} can take minutes and gigabytes of memory ({_ADVICE})",
+            f"this run has {events:,} trace events, so its HTML report will take about "
+            f"{events // _EVENTS_PER_SECOND:,} s and {events // _EVENTS_PER_MIB:,} MiB, or more if "
+            f"the nodes hold much state ({_ADVICE})",
             "usage",
         )
