@@ -15,7 +15,6 @@ the violation, or the first ones of a passing run. It includes fewer if the run 
 hold a lot of data. For the rest, it gives the `show --step` command.
 """
 
-import gc
 import re
 from base64 import b64encode
 from bisect import insort
@@ -62,6 +61,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import opener, replay_as_found, without_folders
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import write_text
+from paxos_des.support.garbage import YOUNG_OBJECTS, few_collections
 from paxos_des.support.time_limit import TimeIsUp
 
 SCRIPTS = (
@@ -70,6 +70,8 @@ SCRIPTS = (
 )  # fmt: skip
 COMPRESSION = 6
 ALTERNATIVES_MAX = 40
+_YOUNG_COLLECTIONS = 1_000_000
+"""No older generation is collected while a page is made: its objects all stay in use."""
 EVENTS_IN_SHARED_STORY = 20_000
 """Up to this size, a story with all states takes at most twice as long as that of a summary."""
 EVENTS_IN_NOTEBOOK = 5_000
@@ -144,9 +146,7 @@ def page_of(
 def _page_and_still(
     run: Run, title: str, command: str = "", told: Explanation | None = None, inspect: str = ""
 ) -> tuple[str, str]:
-    is_collecting = gc.isenabled()
-    gc.disable()  # it would look at a million objects that all stay in use
-    try:
+    with few_collections(YOUNG_OBJECTS, _YOUNG_COLLECTIONS):
         story = (told and told.story) or tell(run, attention=attention_for_page(run))
         is_same = outcome_of(story.run)[0] == outcome_of(run)[0]
         if told is None and (run.first_violation or is_stalled(run)):
@@ -157,9 +157,6 @@ def _page_and_still(
         document["style"] = _code_of("page.css")
         document["script"] = "".join(_code_of(f"{name}.js") for name in SCRIPTS)
         data = msgspec.json.encode(document)
-    finally:
-        if is_collecting:
-            gc.enable()
     encoded = b64encode(compress(data, COMPRESSION, mtime=0)).decode()
     picture = picture_of(story.run, story.overview, told, title)
     label = "To replay the run before shrinking" if "--as-found" in command else "To replay it"

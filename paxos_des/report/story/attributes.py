@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Collection
+from operator import itemgetter
 from typing import Any
 
 from msgspec import Struct
@@ -16,7 +17,6 @@ from paxos_des.report.snapshots import (
     ELSEWHERE,
     Copier,
     ObjectCopy,
-    is_same,
     is_variable,
     node_attributes,
     stored_name,
@@ -29,8 +29,8 @@ from paxos_des.report.value_text import KnownTexts, describe_data
 
 class _Attribute(Struct, frozen=True):
     value: Any = None
-    text: str = ""
-    """Empty if the value is None or empty."""
+    lines: tuple[tuple[tuple[bool, bool], str], ...] = ()
+    """Each with its rank. There are none if the value is None, empty or private."""
 
 
 _TEXTS_MAX = 10_000  # or a long run would keep all its snapshots alive
@@ -67,12 +67,13 @@ class AttributeRecorder(Recorder):
         new = {}
         for name, value in self._values_of(node, old if life is node else {}).items():
             earlier = old.get(name, _NOTHING)
-            new[name] = earlier if value is earlier.value else self._read(value, earlier)
+            new[name] = earlier if value is earlier.value else self._read(name, value)
         self._last[node.name] = node, new
         file_changes = self._file_changes.pop(node.name, [])
         stalls = self._note_threads(node.name, threads)
         if life is not None:
-            before, after = ({name: one.value for name, one in it.items()} for it in (old, new))
+            before = {name: one.value for name, one in old.items() if new.get(name) is not one}
+            after = {name: one.value for name, one in new.items() if old.get(name) is not one}
             is_restart, remarks = life is not node, stalls + file_changes
             updates = updates_between(before, after)
             if not is_restart:
@@ -83,21 +84,11 @@ class AttributeRecorder(Recorder):
                 self.differences.append(
                     AttributeChange(self._since, node.name, updates, remarks, is_restart, texts)
                 )
-        # Collections would push terms and roles out of view, and local variables would push both.
-        shown = [part for name, one in new.items() for part in self._parts(name, one)]
-        shown.sort(key=lambda it: (is_variable(it[0]), isinstance(it[1].value, _COLLECTIONS)))
-        lines = [f"{name} = {one.text}" for name, one in shown if one.text and name[0] != "_"]
+        shown = sorted([part for one in new.values() for part in one.lines], key=itemgetter(0))
+        lines = [line for _, line in shown]
         if self._machines[node.name]._has_started:
             self._note_lines(group_of(node.name), set(lines))
         return tuple((line, None) for line in (*lines, *map(str, threads)))
-
-    def _parts(self, name: str, attribute: _Attribute) -> list[tuple[str, _Attribute]]:
-        """Split an object with many fields, such as a wrapped SimPy model, into its public ones."""
-        value = attribute.value
-        if type(value) is not ObjectCopy or len(value.fields) <= _RECORD_MAX or is_variable(name):
-            return [(name, attribute)]
-        public = ((field, one) for field, one in value.fields.items() if field[:1] != "_")
-        return [(f"{name}.{field}", self._read(one, _NOTHING)) for field, one in public]
 
     def _values_of(self, node: Node, old: dict[str, _Attribute]) -> Attributes:
         """Return a snapshot of a node, and remove from the `old` values the variables of functions
@@ -110,7 +101,8 @@ class AttributeRecorder(Recorder):
         for name in self._snapshots.get(node.name, state).ended_in(state):
             old.pop(name, None)
         self._snapshots[node.name] = state
-        copies = set(map(stored_name, state.values))  # the diagram has their writes
+        # The diagram has the writes of an attribute that is also stored under its own name.
+        copies = {stored_name(key) for key in node.storage if key in state.values}
         return {
             name: value
             for name, value in state.values.items()
@@ -134,12 +126,19 @@ class AttributeRecorder(Recorder):
         """Return what all nodes of a group know from their start on."""
         return frozenset[str]().union(*self._constant.values()) - self._varying
 
-    def _read(self, copy: object, old: _Attribute) -> _Attribute:
-        if is_same(copy, old.value):
-            return _Attribute(copy, old.text)
-        if copy is None or (isinstance(copy, Collection) and not copy):
-            return _Attribute(copy)
-        return _Attribute(copy, self._describe(copy, self.named))
+    def _read(self, name: str, copy: object) -> _Attribute:
+        """Split an object with many fields, such as a wrapped SimPy model, into its public ones."""
+        parts = {} if name[0] == "_" else {name: copy}
+        may_split = parts and not is_variable(name)
+        if may_split and type(copy) is ObjectCopy and len(copy.fields) > _RECORD_MAX:
+            parts = {f"{name}.{key}": one for key, one in copy.fields.items() if key[:1] != "_"}
+        lines = []
+        for label, value in parts.items():
+            if value is not None and not (isinstance(value, Collection) and not value):
+                # Collections would push terms and roles out of view, and variables would push both.
+                rank = is_variable(label), isinstance(value, _COLLECTIONS)
+                lines.append((rank, f"{label} = {self._describe(value, self.named)}"))
+        return _Attribute(copy, tuple(lines))
 
     def _describe(self, value: object, named: frozenset[str] = frozenset()) -> str:
         known = self._texts[named]
