@@ -125,7 +125,7 @@ class LearnsAfterWrite(Node):
 
 
 def test_conditions_end_at_the_violating_call_even_if_it_waits_for_the_disk():
-    text = summary_of(LearnsAfterWrite, nodes=2, fsync="1ms")
+    text = summary_of(LearnsAfterWrite, nodes=3, fsync="1ms")
 
     assert re.findall(r"`(.*)` is", text) == ["self.vote"]
 
