@@ -219,7 +219,7 @@ def test_a_sweep_counts_endless_loops_as_violated(tmp_path):
     code, out, _ = in_process("sweep", *options("Loop"), *plan)
 
     assert code == 1
-    assert "4 violated" in out
+    assert "0 ok, 2 violated, 2 unknown" in out  # the second run of each size is skipped
 
 
 def test_hypothesis_reports_an_endless_loop():

@@ -25,6 +25,7 @@ def simulated(monkeypatch):
     """The seeds of the measured runs. Tasks have three runs."""
     seeds, run = [], runner._run
     monkeypatch.setattr(runner, "RUNS_PER_TASK", 3)
+    monkeypatch.setattr(runner, "input_hashes", lambda _: [])  # other tests may import new files
     monkeypatch.setattr(runner, "_run", lambda task, seed: seeds.append(seed) or run(task, seed))
     return seeds
 
