@@ -426,3 +426,10 @@ def test_a_scenario_with_fast_timers_has_a_short_warm_up():
     assert (
         simulate("steady", warm_start="on", horizon="1ms", seed=1, **keys).load_started_us < 11_000
     )
+
+
+def test_messages_per_command_leave_out_the_warm_up():
+    """Each of five acceptors gets an Accept, and sends its vote to both leaders."""
+    (row,) = sweep({}, replications=1, requests=10, acceptors=5).itertuples()
+
+    assert (row.chosen, row.messages) == (7, 7 * 15)

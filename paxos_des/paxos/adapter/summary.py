@@ -20,7 +20,7 @@ PARTS = {
 """The sweep columns that break latency down into parts, with their descriptions."""
 PAXOS_COLUMNS = {
     **{name: f"in Paxos, part of each latency: {says}" for name, says in PARTS.items()},
-    "chosen": "number of commands chosen in the whole run, if known",
+    "chosen": "number of commands chosen, if known",
 }
 
 CONSENSUS_MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
