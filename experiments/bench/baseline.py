@@ -158,7 +158,8 @@ class Client(Node):
         leader = random.choice(LEADERS)
         for number in range(REQUESTS_PER_CLIENT):
             operation = self.world.code["Leader"].operations(random, self.name, number)
-            request, answer = Request(self.name, number, operation), None
+            request = Request(self.name, number, operation)
+            answer: object = None
             while not (type(answer) is Reply and answer.request == request):
                 self.send(leader, request)
                 arrival = self.receive(Reply, Redirect)

@@ -117,7 +117,7 @@ class Timers:
     def cancel(self, timer: Any) -> None:  # noqa: ANN401
         order = self._running.pop(timer, None)
         self._due.pop(timer, None)
-        if order is not None:
+        if order is not None and self._env.has_scheduler:
             self._env.withdraw(order)
 
     def cancel_all(self) -> None:

@@ -37,6 +37,7 @@ CHAIN_LEVELS_MAX = 800
 """The encoders exceed Python's recursion limit not far above this."""
 
 _SHORT = 2**30 - 1  # Python compares such integers fastest
+_LONG_BYTES = LONG * ITEM_BYTES
 _TOO_LONG = 10**DIGITS_MAX
 _SEQUENCES: set[type] = set()
 """The classes met so far whose objects have only items, and so need no reader."""
@@ -61,13 +62,11 @@ def require_small(value: Any, where: str, seen: dict[int, int] | None = None) ->
     """
     parts: Collection[Any] = value if type(value) in _SEQUENCES else _PARTS[type(value)](value)
     size, visited = ITEM_BYTES * len(parts), seen
-    if size > VALUE_BYTES_MAX:
-        parts = ()
-    elif len(parts) >= LONG and has_many_constants(parts):
+    if _LONG_BYTES <= size <= VALUE_BYTES_MAX and has_many_constants(parts):
         measure = partial(_size_of_item, where=where, seen=seen or {id(value): 0})
         parts, items = (value, value.values()) if type(value) is dict else ((), parts)
         size = ITEM_BYTES * len(parts) + sum(_ITEM_SIZES.map(measure, items))
-    for part in parts:
+    for part in parts if size <= VALUE_BYTES_MAX else ():
         kind = type(part)
         if kind is str:
             size += len(part)
@@ -85,6 +84,12 @@ def require_small(value: Any, where: str, seen: dict[int, int] | None = None) ->
         text = mismatch(where, expected, "more", "; does the value double at each step?")
         refuse(LimitError("value_size", text))
     return size
+
+
+def is_known_as_tiny(value: object) -> bool:
+    """Return whether a value has been measured, and has too few parts for the compact form."""
+    known = _KNOWN.get(id(value))
+    return known is not None and known[0] <= GAIN_MIN * ITEM_BYTES
 
 
 def _size_of_item(item: object, where: str, seen: dict[int, int]) -> int:

@@ -89,7 +89,7 @@ class Receives:
             if type(part) is Receive:
                 if id(part) not in self.listening:
                     self.new[id(part)] = part
-            elif type(part) is not Timeout and part is not event:
+            elif part is not event and isinstance(part, Condition):
                 self.note_yielded(part)
 
     def has_message_to_beat(self, event: Event) -> bool:
