@@ -175,10 +175,9 @@ def _page_and_still(
 
 
 def _code_of(name: str) -> str:
-    """Return a script or a style sheet without indentation and lines of comment."""
-    return re.sub(
-        r"(?m)^ *(//.*\n|/\*.*\*/\n)?", "", (files(__package__) / name).read_text("utf-8")
-    )
+    """Return a script or a style sheet without indentation and comments."""
+    code = (files(__package__) / name).read_text("utf-8")
+    return re.sub(r"(?m)^ *(//.*\n|/\*(?s:.*?)\*/\n)?| // .*", "", code)
 
 
 def frame_of(run: Run) -> str:
