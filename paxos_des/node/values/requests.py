@@ -37,14 +37,14 @@ def describe_request(
     client: str, number: object, operation: object, other: Callable[[object], str] = repr
 ) -> str:
     """Return `client-1 #3 put x 1`. `other` describes the parts that are no texts or lists."""
+    parts = operation if isinstance(operation, (list, tuple)) and operation else [operation]
+    return f"{client} #{number} {' '.join([_word(part, other, 0) for part in parts])}"
 
-    def word(part: object, depth: int = 0) -> str:
-        if isinstance(part, list | tuple):
-            words = (word(inner, depth + 1) for inner in part) if depth < _DEPTH_MAX else "…"
-            return f"[{', '.join(words)}]"
-        if isinstance(part, str):
-            return part if _WORD.fullmatch(part) else repr(part)
-        return other(part)
 
-    parts = operation if isinstance(operation, list | tuple) and operation else [operation]
-    return f"{client} #{number} {' '.join(map(word, parts))}"
+def _word(part: object, other: Callable[[object], str], depth: int) -> str:
+    if isinstance(part, str):
+        return part if _WORD.fullmatch(part) else repr(part)
+    if isinstance(part, (list, tuple)):
+        words = (_word(inner, other, depth + 1) for inner in part) if depth < _DEPTH_MAX else "…"
+        return f"[{', '.join(words)}]"
+    return other(part)

@@ -61,7 +61,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import opener, replay_as_found, without_folders
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import write_text
-from paxos_des.support.garbage import YOUNG_OBJECTS, few_collections
+from paxos_des.support.garbage import only_young_collections
 from paxos_des.support.time_limit import TimeIsUp
 
 SCRIPTS = (
@@ -70,8 +70,6 @@ SCRIPTS = (
 )  # fmt: skip
 COMPRESSION = 6
 ALTERNATIVES_MAX = 40
-_YOUNG_COLLECTIONS = 1_000_000
-"""No older generation is collected while a page is made: its objects all stay in use."""
 EVENTS_IN_SHARED_STORY = 20_000
 """Up to this size, a story with all states takes at most twice as long as that of a summary."""
 EVENTS_IN_NOTEBOOK = 5_000
@@ -146,7 +144,7 @@ def page_of(
 def _page_and_still(
     run: Run, title: str, command: str = "", told: Explanation | None = None, inspect: str = ""
 ) -> tuple[str, str]:
-    with few_collections(YOUNG_OBJECTS, _YOUNG_COLLECTIONS):
+    with only_young_collections():
         story = (told and told.story) or tell(run, attention=attention_for_page(run))
         is_same = outcome_of(story.run)[0] == outcome_of(run)[0]
         if told is None and (run.first_violation or is_stalled(run)):
