@@ -414,25 +414,14 @@ def test_advice_gives_a_sweep_something_to_measure(seed):
 
 
 @seeds(8)
-def test_an_advised_warm_up_leaves_the_start_up_out(seed):
+def test_the_wait_for_the_first_response_does_not_lower_the_throughput(seed):
     pick = Random(seed).choice
     delay, horizon = pick([("200ms", "3s"), ("400ms", "2s"), ("450ms", "2200ms"), ("90ms", "2s")])
     scenario = Scenario.named("steady").replace(protocol=Echo, delay=delay, horizon=horizon)
 
-    _, (sentence,) = swept(scenario, seed=seed)
-    scenario, settings = followed(sentence, scenario, {"seed": seed})
-    table, said = swept(scenario, **settings)
+    table, said = swept(scenario, seed=seed)
 
     assert (table["throughput"].mean(), said) == (pytest.approx(50, rel=0.08), [])
-
-
-def test_dead_runs_do_not_hide_the_advice_on_a_warm_up():
-    scenario = SPARSE.replace(protocol=Echo, nodes=1, delay="200ms", failure_probability=0.5)
-
-    table, (sentence,) = swept(scenario, replications=6)
-
-    assert set(table["availability"]) == {0, 1}
-    assert sentence.endswith("a response takes 400 ms (set a warm-up of 600ms)")
 
 
 @seeds(8)
@@ -595,7 +584,7 @@ def test_open_arrivals_keep_requests_coming_in_an_outage(seed, tmp_path):
 
 def test_a_run_with_too_few_nodes_stands_only_for_those_with_the_same_ones_down():
     scenario = SPARSE.replace(protocol=Echo, nodes=3, failure_probability=0.7, **CLOSED)
-    scenario = scenario.replace(request_timeout="3s")
+    scenario = scenario.replace(request_timeout="3s", warm_start="off")  # it must find a node
 
     table, _ = swept(scenario, replications=20)
     short, _ = swept(scenario.replace(**SHORT), replications=20)

@@ -148,7 +148,7 @@ def test_a_sweep_without_a_client_names_it():
     [
         {"window": 25},
         {"reconfiguration_lag": 20},
-        {"max_in_flight": 30, "window": 10},
+        {"max_in_flight": 20, "window": 10},
         {"receive_cost": "5ms"},
         {"bandwidth": "2kB/s"},
     ],
@@ -175,6 +175,6 @@ def test_a_queue_that_grows_is_blamed_on_its_limit_and_not_on_the_run(limits, ho
     ],
 )
 def test_stalls_and_slow_answers_are_no_growing_queue(keys):
-    table, _ = swept(STEADY.replace(horizon="6s", **keys), replications=6, deadline="5900ms")
+    table, _ = swept(STEADY.replace(horizon="6s", **keys), replications=6, deadline="4900ms")
 
     assert not table["queue_grows"].any()

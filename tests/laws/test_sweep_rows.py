@@ -311,10 +311,10 @@ def test_a_row_with_dead_and_healthy_runs_reads_right(seed, tmp_path):
 
     share = f"{100 - 5 * sum(is_dead):.1f}%"
     assert row["availability"].split()[0] == row["quorum up"].split()[0] == share
-    assert row["no answer max"] == "over 700 ms"  # from the first request to the end
+    assert row["no answer max"] == "over 800 ms"  # a request from the warm-up is still waiting
     assert "late by timeout" not in row
     (saved,) = pd.read_csv(tmp_path / "s.csv").itertuples()
-    assert (saved.no_answer_max_us, saved.late_by_timeout, saved.leader_changes) == (700_000, 0, 0)
+    assert (saved.no_answer_max_us, saved.late_by_timeout, saved.leader_changes) == (800_000, 0, 0)
     for rank in (50, 99):
         cell = in_one_unit(row[f"latency p{rank}"].replace(" or more", "-inf"))
         number, unit, low = re.match(r"(?:over )?([\d.]+)( .?s)(?: \(([\d.]+)-)?", cell).groups()
@@ -329,12 +329,14 @@ def test_a_wait_is_called_a_lower_bound_if_the_run_ended_before_its_answer(seed)
     outages = {"node": "node-0", "time_to_failure": times, "time_to_repair": times}
     scenario = STEADY.replace(
         protocol=Echo, nodes=1, arrivals="closed", max_in_flight=1, delay="uniform 10ms 30ms",
-        request_timeout="70ms", horizon="1500ms", random_failures=[outages],
+        request_timeout="70ms", horizon="1500ms", random_failures=[outages], warm_start="on",
     )  # fmt: skip
     longest, lasts_us = [], []
     for at in range(4 * seed, 4 * seed + 4):
-        trace = simulate(scenario, seed=at).trace
-        answers_us = [one["time_us"] for one in trace if one["event"] == "complete"]
+        run = simulate(scenario, seed=at)
+        completed = (one["time_us"] for one in run.trace if one["event"] == "complete")
+        answers_us = [at_us - run.load_started_us for at_us in completed]
+        answers_us = [at_us for at_us in answers_us if at_us > 0]
         waits_us = np.diff([0, *answers_us, scenario.horizon_us])
         longest.append((waits_us.max(), waits_us.argmax() == len(answers_us)))
         lasts_us.append(waits_us[-1])
