@@ -34,10 +34,11 @@ def test_each_bug_is_a_valid_edit_of_the_current_starter(bug):
     assert issubclass(baseline.load(starter(bug))["Leader"], baseline.Node)
 
 
+@pytest.mark.quality
 def test_both_searches_count_their_failures_and_messages():
     always_disagrees = starter().replace("learned(slot, request)", "learned(0, request)")
 
-    for tally in compare(always_disagrees, seconds=0.4, first_seed=0):
+    for tally in compare(always_disagrees, seconds=1, first_seed=0):
         assert 0 < tally.failures < tally.messages
 
 
