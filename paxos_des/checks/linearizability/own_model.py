@@ -155,7 +155,8 @@ def _with_missed_states(
     """
     found = {value_key(one): one for one in states}
     try:
-        has_tested = {*map(value_key, _yielded(model, state, operation, _STRANGER))} != found.keys()
+        others = _yielded(model, state, operation, _STRANGER, is_guess=True)
+        has_tested = set(map(value_key, others)) != found.keys()
     except ScenarioError:
         has_tested = True
     if has_tested and states:
@@ -176,12 +177,15 @@ def _singletons(model: Callable[..., Any]) -> list[object]:
 
 def _if_possible(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
     try:
-        return _yielded(model, state, operation, result)
+        return _yielded(model, state, operation, result, is_guess=True)
     except (ScenarioError, TypeError):  # the latter if the result is no data
         return []
 
 
-def _yielded(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
+def _yielded(
+    model: Callable[..., Any], state: Any, operation: Any, result: Any, *, is_guess: bool = False
+) -> list[Any]:
+    """Return the states after a result. The error for a guess is never shown, so it is brief."""
     raise_if_time_is_up()
     shown = result if type(result) is _Unknown else restored(recorded(result), unwrap(model))
     states: list[Any] = []
@@ -203,7 +207,7 @@ def _yielded(model: Callable[..., Any], state: Any, operation: Any, result: Any)
             states.append(copy_of(after, "state"))
     except Exception as error:
         raise_unless_users(error)
-        raise wrong(_describe(error)) from error
+        raise wrong("an error" if is_guess else _describe(error)) from error
     finally:
         _IS_ASKED.reset(token)
     got = f"one that returns {short_repr(found)}: write `yield` before each possible state"
