@@ -343,3 +343,16 @@ def test_a_crash_does_not_interrupt_a_process_that_waits_for_the_same_event_as_t
 def test_extend_cannot_run_the_environment_before_the_nodes_start():
     with pytest.raises(RuntimeError, match="called in extend"):
         simulate(PAXOS, extend=lambda cluster: cluster.env.run(until=1_000))
+
+
+def test_the_end_of_a_process_that_nobody_waits_for_schedules_no_call():
+    def crash(cluster):
+        yield cluster.env.timeout(1)
+        before = len(cluster.env.calls())
+        cluster.machines["acceptor-0"].crash()
+        added.append(len(cluster.env.calls()) - before)
+
+    added = []
+    simulate(PAXOS.replace(disks="on"), extend=lambda cluster: cluster.env.process(crash(cluster)))
+
+    assert added == [0]
