@@ -97,6 +97,7 @@ class Leader(Node):
         self.results: dict[Request, str | None] = {}
         self.requests = simpy.Store(self.env)
         self.renewed: dict[str, float] = {}
+        self.handing_over = False
         self.env.process(self.renewals())
         self.env.process(self.elections())
 

@@ -26,6 +26,7 @@ pytestmark = [
     pytest.mark.filterwarnings("ignore:the preset is changed"),
 ]
 PART = "deposed leaders"
+HARMS = ("agreement", "linearizability")
 
 
 def with_acceptors(leader):
@@ -56,6 +57,7 @@ def first_failure(protocol, **keys):
     search = search_of(protocol, **keys)
     attempts = (search.attempt_part(PART, seed) for seed in range(20))
     found = next(one for one in attempts if one.violation)
+    assert found.violation.check in HARMS
     return Failure.of(found.scenario, found.schedule(), found.violation.check)
 
 
@@ -175,7 +177,9 @@ def test_shrinking_leaves_a_few_requests_with_their_own_operations(name):
 def test_the_default_search_finds_a_mistake_within_400_seeds(name, first):
     seeds = range(first, first + 400)
 
-    assert fuzz(protocol=MISTAKES[name], seeds=seeds, shrink=False, max_failures=1).violated
+    (bug,) = fuzz(protocol=MISTAKES[name], seeds=seeds, shrink=False, max_failures=1).bugs
+
+    assert bug.failure.check in HARMS
 
 
 @pytest.mark.quality
@@ -192,5 +196,7 @@ def test_a_property_test_finds_a_mistake(name):
     def is_safe(run):
         assert_safe(run)
 
-    with pytest.raises(SafetyViolation):
+    with pytest.raises(SafetyViolation) as caught:
         is_safe()
+
+    assert caught.value.violation.check in HARMS

@@ -3,14 +3,11 @@
 # ruff: noqa: ARG002 - handlers need not use their arguments
 
 import pytest
-from auditor import breaches
 
-from experiments.detection.bugs import BUGS
 from paxos_des import Node, Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.faults.fault_injector import injection
-from paxos_des.search import Failure, fuzz, replay_failure, shrink
-from paxos_des.search.failures.possible_runs import is_possible
+from paxos_des.search import shrink
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.branching import Branching
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
