@@ -6,7 +6,7 @@ from paxos_des.support.text import warn_about_input
 
 QUICK_EVENTS_MAX = 30_000
 """A report of more trace events takes over ten seconds."""
-_EVENTS_PER_SECOND, _EVENTS_PER_MIB = 2_500, 80
+_EVENTS_PER_SECOND, _EVENTS_PER_MIB = 2_500, 100
 """Measured with the starter. Nodes that hold more state take longer."""
 _ADVICE = "shorten the run, or save its trace and use `paxos-des show FILE --perfetto`"
 
