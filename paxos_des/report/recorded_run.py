@@ -12,6 +12,7 @@ from paxos_des.cluster.result import Stats
 from paxos_des.cluster.run import Run
 from paxos_des.report.explanation.explain import Explanation
 from paxos_des.report.page.page import page_of
+from paxos_des.report.page.size_limit import warn_if_slow
 from paxos_des.report.picture import Picture, picture_of, title_of
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.story.recorder import Recorder
@@ -66,6 +67,7 @@ class RecordedRun(Run):
         return Explanation(self.head, story=self.story, diagnosis=self.head[1:])
 
     def timeline(self, path: str | Path, *, command: str = "", inspect: str = "") -> None:
+        warn_if_slow(len(self._entries), steps=0)
         page = page_of(self, self._title, command, self._explanation, inspect)
         write_text(output_path(path, "html"), page)
 

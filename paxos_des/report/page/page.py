@@ -46,7 +46,7 @@ from paxos_des.report.page.opened_steps import (
     first_row_of,
     opened_steps,
 )
-from paxos_des.report.page.size_limit import check_report_size
+from paxos_des.report.page.size_limit import check_report_size, warn_if_slow
 from paxos_des.report.page.still import still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Step, round_order, slot_order
@@ -96,9 +96,10 @@ def write_page(
 
 
 def check_size_of(run: Run) -> None:
-    """Call `check_report_size` for a run. Do that before any other work on its page."""
+    """Reject a run that is too long, or warn about it, before any other work on its page."""
     has_continued = run.stop_at is not None and run.first_violation is not None
     check_report_size(run._trace_events, may_end_earlier=has_continued)
+    warn_if_slow(run._trace_events, run.stats.events)
 
 
 def explanation_for_page(run: Run) -> Explanation | None:
