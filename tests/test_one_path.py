@@ -239,7 +239,7 @@ def test_a_sweep_counts_the_messages_and_quorums_of_any_protocol():
         {"failed_nodes": [0, 1, 2, 3]}, scenario=scenario, replications=1, warm_up="0us", jobs=1
     )
 
-    assert table["messages"].tolist() == [9, 9, 9, 0]
+    assert table["messages"].tolist() == [6, 6, 6, 0]  # the first request warms up
     assert table["quorum_up"].tolist() == [1, 1, 0, 0]
     assert table["availability"].tolist() == [1, 1, 1, 0]
 

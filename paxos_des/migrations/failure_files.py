@@ -9,7 +9,9 @@ from paxos_des.migrations.rule_versions import rules_of
 
 NEEDS_EARLY_RETRIES = 0
 """The rules of a failure that may depend on retries which no client makes any more."""
-_LAST_WITH_EARLY_RETRIES, _FIRST_EARLY_RETRY_US = 5, 100_000
+EARLY_RETRY_US = 100_000
+"""With this `request_timeout`, a client retries as soon as it did then."""
+_LAST_WITH_EARLY_RETRIES = 5
 _EARLY_RETRIES = {"early_retries": "on", "request_timeout": "2s", "client_retries": "on"}
 """With these defaults, a custom protocol's sticky client retried its first requests early."""
 
@@ -26,7 +28,7 @@ def rules_of_failure(keys: Mapping[str, Any], version: object, violated_us: int)
     is_old = isinstance(version, int) and version <= _LAST_WITH_EARLY_RETRIES
     is_sticky = keys.get("client_routing") == "sticky" and "nodes" in keys
     has_defaults = all(keys.get(key, value) == value for key, value in _EARLY_RETRIES.items())
-    may_have_retried = keys.get("rules", 1) != 1 and violated_us >= _FIRST_EARLY_RETRY_US
+    may_have_retried = keys.get("rules", 1) != 1 and violated_us >= EARLY_RETRY_US
     if is_old and is_sticky and has_defaults and may_have_retried:
         return NEEDS_EARLY_RETRIES
     return rules_of(keys)

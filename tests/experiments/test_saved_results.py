@@ -39,6 +39,8 @@ def test_the_first_seed_gives_the_saved_rows(path):
     saved = saved.drop(columns=RETIRED_COLUMNS, errors="ignore")
 
     rerun = sweep(**plan | {"vary": vary, "replications": 1}).set_index(keys)
+    unsent = [name for name in saved if name.startswith("messages.") and name not in rerun]
+    rerun = rerun.assign(**dict.fromkeys(unsent, 0))
 
     for column in saved:
         assert plain_values(rerun[column]) == plain_values(saved.loc[rerun.index, column]), column

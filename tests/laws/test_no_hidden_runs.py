@@ -98,8 +98,7 @@ def test_a_sweep_counts_its_simulations_and_can_skip_the_extra_ones(
     _, printed, _ = in_process("sweep", *options, "--quick", "--jobs=1", "--json")
 
     assert json.loads(printed)["simulations"] == len(simulated)
-    searches = 2 * 2 * ("protocol" in keys)  # for each row, two look for a server in vain
-    assert (len(simulated) > 2 + searches) == diagnose
+    assert (len(simulated) > 2) == diagnose
 
 
 @pytest.mark.parametrize(

@@ -73,14 +73,10 @@ def test_a_failure_whose_client_connected_at_once_is_the_same_run():
     assert failure.replay().digest == failure.digest
 
 
-def test_a_fix_of_a_failure_with_early_retries_needs_confirming():
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_a_failure_that_needs_early_retries_passes_only_after_a_fix():
+    edit("def count(", "# A comment\ndef count(")
+    assert "violated only with early retries" in replay_failure("early-retry.json").reason
+
     edit("start_s = 0.35", "start_s = 0")
-
-    assert "may have needed early retries" in replay_failure("early-retry.json").reason
-
-    file = Path("early-retry.json")
-    document = json.loads(file.read_bytes())
-    document["found"]["fixed"] = True
-    file.write_text(json.dumps(document), encoding="utf-8")
-
-    assert replay_failure(file).verdict == "ok"
+    assert replay_failure("early-retry.json").verdict == "ok"
