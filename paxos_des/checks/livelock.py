@@ -83,12 +83,6 @@ class LivelockDetector:
             sentences.append(f"Between {between}, no message is sent and no timer fires.")
         return " ".join(filter(None, sentences))
 
-    def only_message(self, node: NodeId, from_us: int) -> str | None:
-        """Return the type of message that a node repeats from a time on, if it sends no other."""
-        events = (one for one in self._events if one.node == node and one.time_us >= from_us)
-        sent = [_type_of(one.message) for one in events if isinstance(one, SendEvent)]
-        return sent[0] if len(sent) >= _ROUNDS_MIN and len(set(sent)) == 1 else None
-
     def _describe_cycle(self, end_us: int) -> str:
         kept = [one for one in self._states if one[0] <= end_us]
         states = [state for _, state in kept]
@@ -123,7 +117,7 @@ def _describe_repeats(events: list[TraceEvent]) -> str:
     if not said:
         return ""
     first, last = (format_duration(events[place].time_us) for place in (0, -1))
-    return f"From {first} to {last}, {said}."
+    return f"In a sample from {first} to {last}, {said}."
 
 
 def _describe_busiest_link(events: list[TraceEvent], waited_us: int) -> str:

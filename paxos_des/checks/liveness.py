@@ -4,7 +4,7 @@ When it is violated, its message says what the nodes wait for, what they repeat,
 setting is in the way.
 """
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
@@ -12,7 +12,7 @@ from paxos_des.checks.check import FAULT_EVENTS, Check, CheckContext, Observers,
 from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.checks.obstacles import CUT_OFF, Obstacles, Stall
 from paxos_des.checks.values import describe_value
-from paxos_des.names import NodeId, group_of
+from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Command, Slot, commands_in
 from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
 from paxos_des.node.runtime.messages import Reply, Request
@@ -249,7 +249,6 @@ class Liveness(Check):
         self._open: dict[Command, InvokeEvent] = {}
         self._late: _Missed | None = None
         self._late_recoveries: dict[NodeId, _Missed] = {}
-        self._restarted_us: dict[NodeId, int] = {}  # unless the node has reported a recovery
         self._answered_us = -1
         self._longest_us = 0  # the longest wait for an answer since the last fault
         self._given_up: InvokeEvent | CompleteEvent | None = None  # the first since that answer
@@ -353,19 +352,7 @@ class Liveness(Check):
                 stall = Stall(missed.due_us, missed.subject, is_over, self._learned)
                 hints = self._obstacles.explain(stall)
                 reasons, self.has_obstacle = reasons + hints, bool(hints)
-            reasons += self._describe_unreported_recovery()
             self.violate(missed.due_us, f"{missed.message}. {reasons}", *missed.evidence)
-
-    def _describe_unreported_recovery(self) -> str:
-        """Name the restarted nodes that only repeat one message, if the others are no quorum."""
-        harmed, only = self._waiting.harmed, self._livelock.only_message
-        sent = {name: only(name, at_us) for name, at_us in sorted(self._restarted_us.items())}
-        stuck = [name for name in sent if sent[name] and name not in harmed]
-        stuck = [name for name in stuck if group_of(name) != "client"]
-        if self._leaders or not stuck or self._with_quorum(stuck):
-            return ""
-        said = ", ".join(f"{name} sends only {sent[name]}" for name in stuck)
-        return f" After a restart, {said}."
 
     def _describe_open(self, cause: str, *, has_deadline: bool = True) -> str | None:
         """Add the oldest open request of a running client to a cause; None if there is none."""
@@ -390,12 +377,12 @@ class Liveness(Check):
             if one.node not in self._waiting.down
         )
 
-    def _with_quorum(self, without: Iterable[NodeId] = ()) -> list[NodeId]:
+    def _with_quorum(self) -> list[NodeId]:
         """Return the running nodes that reach enough others for progress."""
         harmed = set(self._waiting.harmed)
         # A bounded nemesis may damage a disk of any set that it does not spare.
         stopped = {name for name in harmed if self._waiting.down.get(name) != _REFUSED}
-        absent = stopped.union(self._waiting.recovering, without)
+        absent = stopped.union(self._waiting.recovering)
 
         def reaches(name: NodeId, voters: VoterSet) -> bool:
             left = set(voters.members) - (absent if voters.is_spared else harmed)
@@ -456,7 +443,6 @@ class Liveness(Check):
 
     def _on_recovering(self, entry: RecoveringEvent) -> None:
         self._waiting.recovering[entry.node], self._has_waited = entry, True
-        self._restarted_us.pop(entry.node, None)
 
     def _on_recovered(self, entry: RecoveredEvent) -> None:
         if entry.node not in self._waiting.recovering:  # in a damaged trace
@@ -504,7 +490,6 @@ class Liveness(Check):
                 self._caught_up_us[name] = entry.time_us
 
     def _note_restart(self, entry: TraceEvent) -> None:
-        self._restarted_us[entry.node] = entry.time_us
         if entry.node in self._learned:
             self._learned[entry.node].restart()
 

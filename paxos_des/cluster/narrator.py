@@ -412,7 +412,8 @@ class Narrator:
         result += "".join(self._lost_writes(applied, end_us))
         if alone := self._isolated(applied):
             is_aimed = alone == applied.primary and "primary" in str(table["partition"])
-            return describe_fault(table, cut=f"isolate {primary if is_aimed else alone}"), result
+            cut = f"isolate {primary if is_aimed else alone} from the other nodes"
+            return describe_fault(table, cut=cut), result
         return describe_action(table, primary, tuple(applied.places)), result
 
     def _isolated(self, applied: _Applied) -> NodeId | None:

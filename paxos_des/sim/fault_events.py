@@ -23,7 +23,7 @@ _SENTENCES = {
     "clock-rate": "{place}'s clock now runs at {amount} of the true speed",
     "healed": "all faults end",
     NEMESIS_STOPS: "the random faults end",
-    OUTSIDE_CORE: "{place} keeps a fault for good ({amount})",
+    OUTSIDE_CORE: "{place} is {amount} for good",
     "bounded": "bounded faults: {amount}",
     "unbounded": "unbounded faults: {amount}",
 }
@@ -64,6 +64,8 @@ def describe_fault_event(action: str, detail: object, node: NodeId, links: Seque
 
 def _amount(action: str, detail: object) -> str:
     match detail:
+        case str() if action == OUTSIDE_CORE:
+            return {"crash": "down", "one-link": "cut off from one node"}.get(detail, detail)
         case int() if action in ("lose", "clock-rate"):
             return f"{100 * detail / _MILLION:.10g} %"
         case int():

@@ -77,14 +77,15 @@ def run_of(protocol, record="digest", **params):
 
 def test_it_names_what_repeats_and_nothing_else():
     assert run_of(SplitVote).first_violation.message.endswith(
-        "From 0 µs to 900 ms, these messages repeat: Campaign (36 times from node-0, node-1, "
-        "node-2); and these timers repeat: election (18 times at node-0, node-1, node-2)."
+        "In a sample from 0 µs to 900 ms, these messages repeat: Campaign (36 times from node-0, "
+        "node-1, node-2); and these timers repeat: election (18 times at node-0, node-1, node-2)."
     )
 
 
 def test_of_a_long_run_it_counts_the_end():
     run = run_of(SplitVote, every=0.004)
-    found = re.search(r"From (.*) to .* election \(([\d,]+) times", run.first_violation.message)
+    message = run.first_violation.message
+    found = re.search(r"In a sample from (.*) to .* election \(([\d,]+) times", message)
     times = Counter(one["time_us"] for one in run.trace if one["event"] == "timer")
     (start_us,) = (one for one in times if format_duration(one) == found[1])
 
@@ -121,7 +122,7 @@ def test_a_message_is_said_to_repeat_only_while_it_does():
 def test_of_a_late_answer_it_describes_the_time_before():
     message = run_of(SplitVote, terms=8, answers=True).first_violation.message
 
-    assert "From 0 µs to 900 ms, these messages repeat: Campaign (" in message
+    assert "sample from 0 µs to 900 ms, these messages repeat: Campaign (" in message
 
 
 def test_timers_that_differ_in_a_number_count_as_one():

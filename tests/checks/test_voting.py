@@ -1,6 +1,7 @@
 """The rules of Paxos hold for any protocol that reports its promises and votes."""
 
 import json
+import re
 from dataclasses import dataclass
 from itertools import combinations
 from random import Random
@@ -234,8 +235,7 @@ def test_a_vote_counts_exactly_if_it_survives_a_crash(when, fsync):
 HINTS = {
     "PromiseMade(ballot, slot)": [(0, TWO), (0, X)],
     "without a slot": [(0, ONE), (0, PromiseMade(2, 5)), (1, Y)],
-    "every promise": [(0, ONE), (1, Y)],
-    "every vote": [(0, X), (0, (0, "x"))],
+    "its VoteCast": [(0, X), (1, (0, "x"))],
     "same slot and value": [(0, X), (1, X), (0, (0, ["x"]))],
     None: [(0, PromiseMade(2, 0)), (0, X)],
 }
@@ -248,7 +248,14 @@ def test_a_violation_states_only_the_assumption_that_it_relies_on(hint):
 
     assert {one for one in HINTS if one and one in text} == {hint} - {None}
     assert "--check safety" not in text
-    assert "--check safety" in run.explain().split("\n\n")[-2]
+    assert re.match(
+        "In classic Paxos, this is a bug.*--check safety", run.explain().split("\n\n")[-2]
+    )
+
+
+@pytest.mark.parametrize("reports", [[(0, ONE), (1, Y)], [(0, X), (0, (0, "x"))]])
+def test_a_short_quorum_is_not_blamed_on_a_missing_report(reports):
+    assert play(*reports).first_violation.advice is None
 
 
 @pytest.mark.parametrize("value", ["x", "y"])

@@ -83,7 +83,7 @@ def test_a_fault_gets_the_step_that_it_affects(table, expected):
 )
 def test_a_node_is_called_isolated_if_just_its_links_to_the_others_are_cut(groups, isolated):
     (words,) = run_with({"at": "1ms", "partition": groups}).words.overrides
-    assert words.partition("isolate ")[2] == isolated
+    assert words.partition("isolate ")[2] == (isolated and f"{isolated} from the other nodes")
 
 
 def test_a_node_that_still_reaches_another_is_not_called_isolated():

@@ -93,5 +93,7 @@ def _origin(call: HandlerCall, read: Read, words: StepWords) -> Iterator[str]:
                 changes[-1] += f" by the {step.kind} from {name_for(call, step.sender)}"
                 shown = len(changes)
         yield f"changed {join_names(changes[:shown][::-1])}"
+    elif call.renews(place.path):  # before or after this read
+        return
     elif (origin := origins.setter(place, call.number)) and origin.is_exact:
         yield from [f"last changed in #{origin.call.number}"] if origin.call.kind != START else ()

@@ -150,7 +150,7 @@ class Listing:
         if call.lost_output_us is not None and not call.code.calls:
             yield from self._output(HeldOutput(call, lost_us=call.lost_output_us))
         if call.kept:
-            yield ("queues the message in the inbox: no process is waiting for it",)
+            yield ("queues the message in the inbox",)
         for kept in call.taken:
             yield ("takes the message received in ", kept.number, " from its inbox")
         for taken in call.unclaimed:

@@ -93,8 +93,7 @@ def with_overrides_collapsed(moments: Sequence[Moment], *, has_network: bool) ->
     if nouns := [pluralize(count, noun) for noun, count in counts.items()]:
         parts.append(f"adjust the timing of {join_names(nouns)}")
     last_us = series[-1].time_us
-    is_spread = faults and last_us > series[0].time_us
-    end = f"the last at {format_duration(last_us)}; " if is_spread else ""
+    end = f"the last at {format_duration(last_us)}; " if last_us > series[0].time_us else ""
     text = f"{'fault' if faults else 'override'}: {'; '.join(parts)} ({end}see --all)"
     merged = replace(series[0], texts=(text,))
     return [merged if one is series[0] else one for one in moments if one not in series[1:]]
@@ -152,7 +151,11 @@ def _faults(story: Story) -> Iterator[Moment]:
     """Yield the faults up to the violation. The sentence of an override has all its effects."""
     run, steps = story.run, [one for one in story.steps if one.kind == "fault"]
     told = {one.row for one in steps if one.override is not None}
-    told |= {one.row for one in steps if story.rows[one.row].entries[0].get("action") == STEP}
+    firsts = {one.row: story.rows[one.row].entries[0] for one in steps}
+    told |= {row for row in firsts if firsts[row].get("action") == STEP}
+    left = {(it["node"], it["time_us"]) for it in firsts.values() if it.get("detail") == "crash"}
+    crashes = (row for row in firsts if firsts[row]["event"] == "crash")
+    told |= {row for row in crashes if (firsts[row]["node"], firsts[row]["time_us"]) in left}
     has_others = run.seed is not None or story.words.faults or run.scenario.failed_names
     for step in steps:
         moment = _of_step(story, step)

@@ -6,7 +6,6 @@ the only repeated request, and that no order without a repetition gives the resu
 """
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -16,9 +15,6 @@ from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.models import Model
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.cluster.check_selection import make_check_context
-from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.cluster.run import Run, simulate
-from paxos_des.errors import ScenarioError
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import log_and_index
 from paxos_des.node.values import same_value
@@ -42,8 +38,6 @@ class RepeatedRequest(NamedTuple):
     second: HandlerCall
     others: int
     """Further requests that have to be executed twice as well."""
-    needs_retries: bool
-    """Whether the same schedule passes with `client_retries = "off"`."""
 
 
 def repeated_request(
@@ -73,8 +67,7 @@ def repeated_request(
     if not group:
         return None
     first, second, _ = group[0]
-    needs_retries = is_retry(story, first, second) and _passes_without_retries(story.run)
-    return RepeatedRequest(first, second, len(group) - 1, needs_retries)
+    return RepeatedRequest(first, second, len(group) - 1)
 
 
 def _explains(
@@ -172,20 +165,6 @@ def _as_lists(value: object) -> object:
     return list(map(_as_lists, value)) if isinstance(value, list | tuple) else value
 
 
-def is_retry(story: Story, first: HandlerCall, second: HandlerCall) -> bool:
-    """Return whether a request arrives again because its client timed out, rather than because
-    the network duplicated it or the first node redirected it.
-    """
-    if story.run.scenario.client_retries == "off" or first.message_id == second.message_id:
-        return False
-    for call in story.recorder.calls[first.number : second.number]:
-        is_response = (call.sender, call.node) == (first.node, first.sender)
-        is_redirect = is_response and type(call.message) is messages.Redirect
-        if is_redirect and call.message.sequence == first.message.command.sequence:
-            return False
-    return True
-
-
 def learned_again(calls: Sequence[HandlerCall], subject: Subject) -> dict[int, object]:
     """Return where a node learns a request that it has in another slot of the same log: that slot,
     by the index of the event.
@@ -226,13 +205,3 @@ def _acts(call: HandlerCall) -> bool:
     # A process that only redirects a request still assigns it to a variable.
     updates = call.state_updates if messages.Redirect in sent else call.updates
     return is_passed_on or bool(updates or call.kept)
-
-
-def _passes_without_retries(run: Run) -> bool:
-    with suppress(ScenarioError), quiet_nodes():  # the setting may not fit the scenario
-        scenario = run.scenario.derive(client_retries="off")
-        again = simulate(
-            scenario, seed=run.seed, schedule=run.overrides, checks=("linearizability",)
-        )
-        return again.first_violation is None and not again.reasons
-    return False

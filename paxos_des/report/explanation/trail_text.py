@@ -91,11 +91,15 @@ class TrailWriter(StepWriter):
             step = story.recorder.owner(entry["index"])
             is_earlier = step.number < promise.number if step else entry["index"] < promise.event
             if is_earlier and entry["node"] == promise.node:
-                latest[describe_slot(entry["what"]["slot"])] = entry["what"]
+                latest[describe_slot(entry["what"]["slot"])] = entry["what"], step
         slot = describe_slot(story.violated_slot)
         text = f"has not voted in {slot}"
-        if vote := latest.pop(slot, None):
+        if slot in latest:
+            vote, step = latest.pop(slot)
             value, ballot = self.words.values.label(vote["value"]), describe_ballot(vote["ballot"])
             text = f"has voted for {value} in {slot}, ballot {ballot}"
+            *_, start = promise, *promise.earlier()
+            if step and step.number < start.number:
+                text += f", before its restart in #{start.number}"
         others = ", ".join(first_lines(list(latest), _OTHER_SLOTS_MAX))
         return f"{text}; has voted in {others}" if others else text

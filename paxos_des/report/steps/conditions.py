@@ -8,8 +8,12 @@ from collections.abc import Container, Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from paxos_des.report.snapshots import ObjectCopy, is_same, is_variable, snapshot_of
+from msgspec.structs import replace
+
+from paxos_des.report.differences import describe_path, value_at
+from paxos_des.report.snapshots import ObjectCopy, is_same, is_variable, parts_of, snapshot_of
 from paxos_des.report.steps.handler_calls import HandlerCall, HeldOutput
+from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.statements import Function, Statement
 from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
 
@@ -37,17 +41,20 @@ def conditions_of(call: HandlerCall, outputs: Container[int] = ()) -> list[Condi
     """Return the conditions of a step that was recorded in detail, in the order of their last test.
 
     They end at the last line with one of these `outputs`, which are indexes in the trace. Those
-    that only find out which message, timer or event has woken the node are omitted.
+    that only find out which message, timer or event has woken the node are omitted. So is a test
+    of a method's result, if that method has conditions of its own.
     """
     lines = list(finished_lines([one for one in call.code.calls if not one.is_check]))
     ends = [at for at, (_, line) in enumerate(lines) if _has_output(line, outputs)]
+    end = max(ends, default=len(lines))
+    skipped = _earlier_iterations(lines, end)
     causes = snapshot_of(call.message), call.kind.removeprefix("timer ")
     assignments: dict[tuple[Function, object], tuple[RanLine, object]] = {}
     found: dict[object, Condition] = {}
-    for owner, line in lines[: max(ends, default=None)]:
+    for at, (owner, line) in enumerate(lines[:end]):
         function = owner.function
-        if line.outcome is not None:
-            reads = _data_in(line)
+        if line.outcome is not None and at not in skipped and not _delegates(line, found):
+            reads = _data_in(call, line)
             if not all(any(is_same(read.value, one) for one in causes if one) for read in reads):
                 operands = [
                     _operand(read, *assignments.get((function, read.expression.text), (None, None)))
@@ -58,6 +65,41 @@ def conditions_of(call: HandlerCall, outputs: Container[int] = ()) -> list[Condi
         for update in line.variables:
             assignments[function, update.path[0]] = line, update.new
     return list(found.values())
+
+
+def _earlier_iterations(lines: Sequence[tuple[FunctionCall, RanLine]], end: int) -> set[int]:
+    """Return the positions of the lines in the completed iterations of the loops around a line."""
+    running = {owner: line.statement for owner, line in reversed(lines[end:])}
+    skipped, heads = set[int](), dict[tuple[FunctionCall, Statement], int]()
+    for at, (owner, line) in enumerate(lines[:end]):
+        loop = line.statement
+        if loop.is_loop and owner in running and loop.contains(running[owner]):
+            skipped.update(range(heads.get((owner, loop), at), at))
+            heads = {key: start for key, start in heads.items() if not loop.contains(key[1])}
+            heads[owner, loop] = at
+    return skipped
+
+
+def _delegates(line: RanLine, tested: Container[object]) -> bool:
+    """Return whether a condition is just a call of a function that has `tested` something."""
+    test = getattr(line.statement.node, "test", None)
+    inner = (one.statement for call in line.calls for one in call.all_lines())
+    return isinstance(getattr(test, "operand", test), ast.Call) and any(
+        statement in tested for statement in inner
+    )
+
+
+def place_of_output(call: HandlerCall, index: int, value: object) -> StatePlace | None:
+    """Return the item of a node's state in which a step last read the value of an output."""
+    lines = [line for _, line in finished_lines(call.code.calls)]
+    end = next((at + 1 for at, line in enumerate(lines) if _has_output(line, [index])), 0)
+    wanted = snapshot_of(value)
+    for place in (read.place for line in reversed(lines[:end]) for read in line.reads):
+        if place and place.path[1:]:
+            held = value_at(call.before, place.path)
+            if any(is_same(part, wanted) for part in (held, *parts_of(held))):
+                return place
+    return None
 
 
 def tested_before_waiting(call: HandlerCall) -> dict[HandlerCall, set[Statement]]:
@@ -89,7 +131,7 @@ def _tests_leading_to(
                 continue
             if statement.start < position:
                 position = statement.start
-                if line.outcome is not None and _data_in(line):
+                if line.outcome is not None and _data_in(step, line):
                     yield step, statement
             is_endless = isinstance(statement.node, ast.While) and not statement.is_condition
             is_first = line is function_call.lines[0] and not line.is_resumed
@@ -110,13 +152,11 @@ def _has_output(line: RanLine, indexes: Container[int]) -> bool:
     return any(getattr(event, "index", None) in indexes for event in events)
 
 
-def _data_in(line: RanLine) -> list[Read]:
-    """Return what a line reads, and what the functions that it calls read of the node's attributes.
-    Their local variables are omitted, because those names mean nothing in this line.
-    """
-    inner = (read for call in line.calls for one in call.all_lines() for read in one.reads)
+def _data_in(call: HandlerCall, line: RanLine) -> list[Read]:
+    """Return what a line reads, and what the functions that it calls read of the node's state."""
+    inner = (read for called in line.calls for one in called.all_lines() for read in one.reads)
     reads: dict[str, Read] = {}
-    for read in (*line.reads, *filter(_is_of_attribute, inner)):
+    for read in (*line.reads, *filter(None, (_for_caller(call, one) for one in inner))):
         is_event = type(read.value) is ObjectCopy and read.value.name == "ConditionValue"
         is_flag = read.place is None and read.expression.text.endswith(_EVENT_FLAGS)
         if read.expression.is_shown and not (is_event or is_flag):
@@ -124,13 +164,24 @@ def _data_in(line: RanLine) -> list[Read]:
     return list(reads.values())
 
 
-def _is_of_attribute(read: Read) -> bool:
+def _for_caller(call: HandlerCall, read: Read) -> Read | None:
+    """Name an attribute without the variables of the function that reads it, or else omit it."""
     path = read.place.path if read.place else ()
-    return bool(path) and not is_variable(path[0])
+    if not path or is_variable(path[0]):
+        return None
+    if any(is_same(value_at(state, path), read.value) for state in (call.before, call.after)):
+        return replace(
+            read, expression=read.expression._replace(text=f"self.{describe_path(path)}")
+        )
+    names = {one.id for one in ast.walk(read.expression.node) if isinstance(one, ast.Name)}
+    return read if names <= {"self", "len"} else None
 
 
 def _operand(read: Read, assignment: RanLine | None, value: object) -> Operand:
     if assignment is None or not is_same(value, read.value):
         return Operand(read)
+    source = getattr(assignment.statement.node, "value", None)
+    parts = {ast.unparse(one) for one in getattr(source, "elts", [source]) if one}
     state = (one for one in assignment.reads if one.place and one.expression.is_shown)
+    state = (one for one in state if ast.unparse(one.expression.node) in parts)
     return Operand(read, assignment, next((it for it in state if is_same(it.value, value)), None))

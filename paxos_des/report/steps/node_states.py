@@ -9,12 +9,16 @@ from typing import Any, NamedTuple
 
 from paxos_des.names import NodeId
 from paxos_des.node import Node
+from paxos_des.report.differences import value_at
 from paxos_des.report.snapshots import (
     ABSENT,
     Blocks,
     Copier,
     FieldName,
+    ObjectCopy,
     Places,
+    ValuePath,
+    is_same,
     node_attributes,
     process_frames,
     process_variables,
@@ -49,6 +53,15 @@ class NodeState(NamedTuple):
             name for name, one in self.objects.items() if later.objects.get(name, one) is not one
         )
         return frozenset(ended)
+
+    def renewed_in(self, later: "NodeState") -> list[ValuePath]:
+        """Return where an object has been replaced with one that looks the same."""
+        renewed = []
+        for path, _ in map(later.places.__getitem__, later.places.keys() - self.places.keys()):
+            old = value_at(self.values, path)
+            if type(old) is ObjectCopy and is_same(old, value_at(later.values, path)):
+                renewed.append(path)
+        return renewed
 
 
 def copier_for(node: Node, items_max: float = inf, blocks: Blocks | None = None) -> Copier:

@@ -69,7 +69,7 @@ class Origins:
                 later = self.calls[min(call.number, number - 1, len(self.calls) - 1)]
                 yield Origin(later, is_exact=False)
                 return
-            is_new = new is not ABSENT and name in call.ended
+            is_new = (new is not ABSENT and name in call.ended) or call.renews(path)
             if is_set := is_new or not is_same(old, new):
                 yield Origin(call)
             earlier = call.previous if call.kind != RESTART else None
@@ -99,6 +99,11 @@ class Origins:
                 earlier = call.before if call.previous is None else call.previous.after
                 is_kept = call.after.get(name, self) is call.before.get(name, self)
                 is_kept = is_kept and call.before.get(name, self) is earlier.get(name, self)
-                if not is_kept or call.kind == RESTART or name in call.ended:
+                if (
+                    not is_kept
+                    or call.kind == RESTART
+                    or name in call.ended
+                    or call.renews((name,))
+                ):
                     found.append(call)
         return self._candidates[node, name]

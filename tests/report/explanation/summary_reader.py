@@ -80,7 +80,7 @@ class Reader:
             self.check_heading(step)
             for effect in step.effects:
                 self.check_effect(step, effect, steps)
-        assert not re.search("needs a (VoteCast|PromiseMade)", text)
+        assert not re.search("Hint: if the learner", text)
         self.check_last_fault(text)
         self.check_repeating_nodes(text)
         self.check_waits(text)
@@ -94,7 +94,7 @@ class Reader:
 
     def check_repeating_nodes(self, text):
         """Each node that is said to repeat something is still doing so at the end of the period."""
-        found = re.search(rf"From {_TIME} to {_TIME}, these .*", text)
+        found = re.search(rf"In a sample from {_TIME} to {_TIME}, these .*", text)
         if found is None:
             return
         from_us, to_us = microseconds(*found.group(1, 2)), microseconds(*found.group(3, 4))

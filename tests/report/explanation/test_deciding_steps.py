@@ -4,6 +4,7 @@ import re
 from typing import ClassVar, NamedTuple
 
 import pytest
+import simpy
 
 from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
 
@@ -248,3 +249,177 @@ class Nests(Node):
 
 def test_a_long_value_loses_its_inner_parts_and_is_not_cut_in_the_middle():
     assert "'b': Accept(ballot=1, value=Accept(ballot=2, value=…))}" in summary_of(Nests, nodes=2)
+
+
+STALL = {"requests": 1, "liveness_deadline": "300ms", "request_timeout": "2s"}
+
+
+class RenewsMailbox(Node):
+    def on_start(self):
+        self.mailboxes = {}
+        for number in range(3):
+            self.send(self.name, number)
+
+    def on_message(self, _, number):
+        if number < 2:
+            self.mailboxes[0] = simpy.Store(self.env)
+        elif self.mailboxes:
+            raise RuntimeError
+
+
+def test_an_object_that_replaces_an_equal_one_is_a_change():
+    assert "{0: Store(items=[])} (last changed in #3)" in summary_of(RenewsMailbox, nodes=1)
+
+
+class Entry(NamedTuple):
+    term: int
+    value: str
+
+
+class AppliesOwnLog(Node):
+    """Each node writes its name into slot 1, and much later applies its log."""
+
+    def on_start(self):
+        self.log, self.commit, self.role, self.beats = self.storage.log("log"), 0, "leader", 0
+        self.send(self.name, "first")
+
+    def on_message(self, _, message):
+        if message == "first":
+            self.log.append(Entry(1, "same"))
+            self.send(self.name, "second")
+        elif message == "second":
+            self.log.append(Entry(2, f"of {self.name}"))
+            self.role = "follower"
+            self.send(self.name, "beat")
+        elif self.beats < 12:
+            self.beats += 1
+            self.send(self.name, "beat")
+        elif self.is_ready(2):
+            while self.commit < len(self.log):
+                value = self.log[self.commit].value
+                self.learned(self.commit, value)
+                self.commit += 1
+                if value == "same":
+                    self.beats = 0
+
+    def is_ready(self, length):
+        if self.term_at(length) == length:
+            return True
+        raise RuntimeError
+
+    def term_at(self, count):
+        return self.log[count - 1].term
+
+
+@pytest.fixture(scope="module")
+def own_log():
+    return summary_of(AppliesOwnLog, nodes=2)
+
+
+def test_the_step_that_logged_a_wrong_value_is_shown_with_its_change_of_role(own_log):
+    for node in ("node-0", "node-1"):
+        step = step_with(f"log[1] = Entry(term=2, value='of {node}')", own_log)
+        assert "role: 'leader' → 'follower'" in step
+
+
+def test_the_conditions_of_an_earlier_iteration_are_not_shown(own_log):
+    assert "`self.commit < len(self.log)` is true: self.commit = 1" in own_log
+    assert "value == 'same'" not in own_log
+
+
+def test_a_method_is_shown_by_its_own_condition_without_the_variables_of_others(own_log):
+    assert "`self.is_ready(2)`" not in own_log
+    assert "self.log[1].term = 2" in step_with("`self.term_at(length) == length`", own_log)
+
+
+def test_the_other_slots_of_a_step_are_not_called_values_of_the_violated_one(own_log):
+    assert "in slot 1 (also learns 1 other slot)" in own_log
+
+
+class PicksAnItem(Node):
+    def on_start(self):
+        self.index = 1
+        self.send(self.name, "go")
+
+    def on_message(self, *_):
+        length = sorted([1, 1, 5])[self.index]
+        if length:
+            raise RuntimeError
+
+
+def test_a_variable_is_not_traced_to_an_attribute_that_merely_equals_it():
+    text = summary_of(PicksAnItem, nodes=1)
+
+    assert "length = 1 (set on line" in text
+    assert "from self.index" not in text
+
+
+class DropsLateAnswers(Node):
+    def on_request(self, _):
+        self.env.process(self.ask())
+
+    def on_message(self, sender, message):
+        if message == "ask":
+            self.send(sender, "answer")
+        else:
+            self.mailbox.put(message)
+
+    def ask(self):
+        while True:
+            self.mailbox = simpy.Store(self.env)
+            self.send(self.peers, "ask")
+            yield self.mailbox.get() | self.env.timeout(0.001)
+            yield self.env.timeout(0.02)
+
+
+def test_a_late_answer_that_a_livelock_drops_is_not_blamed():
+    text = summary_of(DropsLateAnswers, nodes=2, **STALL)
+
+    assert text.startswith("liveness is violated")
+    assert "abandoned" not in text
+
+
+def test_a_permanent_crash_is_one_fault():
+    faults = [{"at": "1ms", "leave": "node-2", "state": "crash"}]
+    text = summary_of(DropsLateAnswers, nodes=3, faults=faults, **STALL)
+
+    assert "fault: node-2 is down for good" in text
+    assert text.count("fault:") == 1
+
+
+class ForgetsVote(Node):
+    def on_message(self, sender, message):
+        self.storage["ballot"] = message.ballot
+        if isinstance(message, Prepare):
+            self.emit(PromiseMade(message.ballot))
+        else:
+            self.emit(VoteCast(0, message.ballot, message.value))
+        self.send(sender, message.ballot)
+
+
+class ProposesTwice(Node):
+    def run(self):
+        for ballot, value in ((1, "x"), (2, "y")):
+            for message in (Prepare(ballot), Accept(ballot, value)):
+                self.send("acceptor-0", message)
+                yield self.receive(int)
+            yield self.sleep(0.1)
+
+
+def two_proposals(**keys):
+    protocol = {"acceptor": ForgetsVote, "leader": ProposesTwice}
+    return summary_of(protocol, nodes={"acceptor": 1, "leader": 1}, **keys)
+
+
+def test_a_vote_from_before_a_restart_is_marked():
+    crash = {"at": "50ms", "crash": "acceptor-0", "duration": "1ms"}
+
+    assert "ballot 1, before its restart in #" in two_proposals(faults=[crash])
+    assert "before its restart" not in two_proposals()
+
+
+def test_the_violating_step_says_why_the_violation_comes_later():
+    text = two_proposals(fsync="5ms")
+    time = text.partition(" is violated at ")[2].partition(":")[0]
+
+    assert f"waits for the disk until {time}" in step_with("✗", text)

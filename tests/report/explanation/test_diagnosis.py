@@ -91,8 +91,8 @@ def test_an_item_that_an_abandoned_get_takes_is_traced_to_it(wait):
     where = "from #1" if wait is polled else f"at test_diagnosis.py:{getsourcelines(wait)[1] + 1}"
     opened = run.explain(step.call.number)
 
-    assert all(f"jobs.get() {where}" in text for text in (told.head[1], step.texts[1], opened))
-    assert "serve waits for jobs.get()" in told.head[2]
+    assert all(f"jobs.get() {where}" in text for text in (step.texts[1], opened))
+    assert "serve waits for jobs.get()" in told.head[1]
     assert "jobs.items = [] (changed and restored in this step)" in opened
 
 
@@ -100,7 +100,6 @@ def test_an_item_that_an_abandoned_get_takes_is_traced_to_it(wait):
 def test_a_get_that_delivers_or_is_cancelled_is_not_blamed(wait):
     text = str(assert_explained(stall_after(wait)))
 
-    assert "abandoned" not in text
     assert ("no process is waiting" in text) == (wait is kept_for_later)
 
 

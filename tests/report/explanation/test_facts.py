@@ -239,7 +239,7 @@ def test_a_message_that_is_still_on_its_way_is_marked(delay, is_delayed):
     links = [{"from": "node-0", "to": "node-2", "delay": delay}]
     run = simulate(Scenario(protocol=Impatient, requests=1, delay="1ms", links=links))
 
-    assert ("(delayed to node-2)" in str(assert_explained(run))) == is_delayed
+    assert ("(still in flight to node-2)" in str(assert_explained(run))) == is_delayed
 
 
 def test_a_timer_is_named_as_its_value_is():
@@ -334,4 +334,4 @@ def test_a_request_that_is_executed_twice_is_named_only_if_that_explains_the_res
 
     assert re.search(r"<client-0 #0 add>  \(also received in #\d", text)
     assert ("client-0 #0 add reached node-0 in #" in text) == (kind is CountsAgain)
-    assert ("client_retries=off" in text) == (kind is CountsAgain)
+    assert "client_retries=off" not in text  # it would hide a missing deduplication

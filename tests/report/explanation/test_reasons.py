@@ -177,7 +177,7 @@ def test_a_broken_promise_shows_the_value_that_was_tested_and_the_step_that_set_
     assert list(steps) == [23, 38, 53, 62, 73]
     assert re.search(r"< promised` is false: .*promised = \(1, 'leader-2'\) .*in #23\)", steps[73])
     assert "storage['promised']: " in steps[23]
-    assert "(delayed to acceptor-0)" in steps[53]
+    assert "(still in flight to acceptor-0)" in steps[53]
     assert len(told.lines()) <= 30
 
 

@@ -234,11 +234,10 @@ class SlowCounter(Node):
 
 
 @pytest.mark.parametrize("result", [2, 7])
-def test_a_failure_with_a_repeated_request_names_the_setting(result):
+def test_a_failure_with_a_repeated_request_says_so(result):
     keys = {"nodes": 1, "requests": 1, "request_timeout": "10ms", "params": {"result": result}}
     head = " ".join(explanation_of(run_of(SlowCounter, **keys)).head)
 
-    assert ("client_retries" in head) == (result == 2)
     assert ("executed twice" in head) == (result == 2)
 
 

@@ -47,7 +47,7 @@ def test_it_says_who_waits_where_since_when_and_what_is_kept(seed):
     line = Stuck.collect.__code__.co_firstlineno + 2
     assert f"serve waits for Ack at test_waiting.py:{line} (" in text
     assert all(f"on {node} since {since}" in text for node, since in SINCE.items())
-    assert "queues it in the inbox" in text
+    assert "queues it in the inbox\n" in text
 
 
 def test_a_wait_is_named_if_its_request_comes_long_after_the_start():
