@@ -33,10 +33,10 @@ def size_advice(scenario: Scenario, sizes: Mapping[str, Collection[int]]) -> str
     for group in sizes:
         *smaller, largest = sorted(sizes[group])
         failing.append(" or ".join([*map(str, smaller), pluralize(largest, group)]))
-    text = f"Only runs with {', or with '.join(failing)} failed."
+    text = f"The failing runs have {', or '.join(failing)}; a longer search may fail others too."
     if classes := [kinds[group].__name__ for group in sizes if not declared_sizes(kinds[group])]:
         text += (
-            " If the protocol does not need to support that, declare "
+            " If the protocol is not meant for that size, declare "
             f"cluster_sizes = ({DEFAULT_NODES},) in {' and '.join(classes)}."
         )
     return text

@@ -60,7 +60,7 @@ def test_a_violation_with_another_size_fails_and_shows_the_declaration(safe, fai
     code, printed, _ = in_process(*search)
 
     assert code == 1
-    assert f"Only runs with {failing} failed" in " ".join(printed.split())
+    assert f"The failing runs have {failing};" in " ".join(printed.split())
     assert "cluster_sizes = (3,) in Member" in " ".join(printed.split())
     (failure,) = json.loads(in_process(*search, "--json")[1])["failures"]
     assert in_process(*shlex.split(failure["command"])[1:])[0] == 1

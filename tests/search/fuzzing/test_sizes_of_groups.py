@@ -59,7 +59,7 @@ def test_the_report_names_the_group_that_grew(group):
     report = fuzz(protocol="mine.py", seeds=13, shrink=False, **FEW)
 
     assert report.verdict == "violated"
-    assert f"Only runs with 4 {group}s failed" in str(report)
+    assert f"The failing runs have 4 {group}s;" in str(report)
     assert f"cluster_sizes = (3,) in {group.title()}" in str(report)
 
 
