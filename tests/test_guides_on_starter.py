@@ -283,7 +283,9 @@ def examples(page):
             own += [name] if name else []
         elif kind == "console":
             for command in commands(f"```console\n{text}```"):
-                is_setup = re.match(r"make |source |\w+=|paxos-des (init|mutants)", command)
+                is_setup = re.match(
+                    r"make |pip install |source |\w+=|paxos-des (init|mutants)", command
+                )
                 if not is_setup and not any(file in command for file in own):
                     yield "command", "", command
         elif name or kind == "diff":

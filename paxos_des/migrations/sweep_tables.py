@@ -8,6 +8,20 @@ Up to version 6, the numbers of a run are wrong if a client is down. Up to versi
 protocol's `quorum_up` depends on its replies. In version 10, a row with an `early_retry_violation`
 comes from a second run. Up to version 10, `may_hide_outages` needs the provenance.
 Up to version 11, the numbers include the start-up. Version 11 has each run's `found_connections`.
+
+These are the other additions, by version and the release that first wrote it:
+
+- 3 (0.4): the measured time of each run.
+- 4 (0.5): `primary_failed`, `start_up_bias`.
+- 5 (0.6): `no_answer_is_open` is true only if the longest wait is the last.
+- 6 (0.7): `burst_bias`; `throughput` is measured between bursts.
+- 7 (0.8): `unobserved`, `clients_down_us`, `no_client_us`, `stopped_clients`, `ends_in_outage`,
+  `queue_grows`; `no_answer_us` excludes the client's disk and reconfigurations.
+- 8 (0.9): `decided`, `first_decision_us`, `missed_marks`, `revived_nodes`.
+- 9 (0.11): `blocked_us`, `redirected`; `made_with`, `diagnose`, `first_primary` in the provenance.
+- 10 (0.12): `answered_without_quorum`, `start_up_latency_us`, `retry_bias`, `leader_not_asked`;
+  `numeric_metrics` in the provenance.
+- 11 (0.13): `unknown_reason`, `may_hide_outage`, `may_miss_leader`; `checks` in the provenance.
 """
 
 import json
