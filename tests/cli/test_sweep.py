@@ -109,7 +109,7 @@ def test_failures_by_chance_are_printed_with_intervals_and_the_measured_time(tmp
     titles, row, measured, *_ = (re.split(" {2,}", line) for line in printed.splitlines())
     assert (titles[3], row[3]) == ("quorum up (95%)", "0.0% (0.0-84.2)")
     throughput = "Throughput counts all responses from the same start."
-    start = "Times count from when the clients have warmed up."
+    start = "Times count from the moment when the load starts."
     assert measured == [f"Measured: requests that arrive from 0 µs to 2 s. {start} {throughput}"]
 
 

@@ -159,7 +159,7 @@ def test_a_cluster_that_stops_answering_needs_no_warm_up(recwarn):
 
 def test_an_outage_at_the_start_lowers_the_throughput():
     outage = {"at": "0s", "fail": "node-*", "duration": "1500ms"}
-    scenario = STEADY.replace(protocol=Echo, faults=[outage], client_retries="off")
+    scenario = STEADY.replace(protocol=Echo, faults=[outage], client_retries="off", horizon="3s")
 
     assert sweep({}, scenario, replications=1)["throughput"][0] == pytest.approx(25, rel=0.1)
 

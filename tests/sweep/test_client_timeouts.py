@@ -188,7 +188,7 @@ def test_a_primary_has_its_quorum_for_phase_2_also_while_nobody_asks():
     faults = [{"at": "1010ms", "crash": f"acceptor-{one}", "duration": "50ms"} for one in range(3)]
 
     assert row_of({"quorums": "flexible 4 2", "faults": faults})["quorum_up"] == 1
-    assert row_of({"faults": faults})["quorum_up"] == pytest.approx(1 - 0.05 / 3.01)
+    assert row_of({"faults": faults})["quorum_up"] == pytest.approx(1 - 0.05 / 3.06)
 
 
 def test_reads_prove_no_quorum():

@@ -29,14 +29,14 @@ def assert_means(table, column, expected, tolerance):
 
 def test_the_availability_in_an_outage_is_the_mean_over_all_phases():
     """The leader retransmits at multiples of 0.5 s, so w = 0 to 0.5 s after the acceptors return.
-    Of the 2 s of requests, the last 1 s - w meet their deadline, which is 37.5 % on average.
+    Of the 3 s of requests, the last 2 s - w meet their deadline, which is 58.3 % on average.
     """
     table = outages()
     wait_s = -(table["load_started_us"] + table["measured_from_us"]) / SECOND % 0.5
 
-    assert list(table["availability"]) == pytest.approx(list((1 - wait_s) / 2), abs=0.05)
-    assert_means(table, "availability", 0.375, 0.025)
-    assert list(table["quorum_up"]) == pytest.approx([1 / 3] * len(table))
+    assert list(table["availability"]) == pytest.approx(list((2 - wait_s) / 3), abs=0.05)
+    assert_means(table, "availability", 1.75 / 3, 0.025)
+    assert list(table["quorum_up"]) == pytest.approx([1 / 2] * len(table))
 
 
 def test_compare_pairs_runs_with_the_same_offset():

@@ -11,7 +11,7 @@ from paxos_des.sweep.measured_time import measured_time
 
 STEADY = Scenario.named("steady").replace(interarrival_min="100ms", interarrival_max="100ms")
 FAILED = {"failed_acceptors": [2, 3]}
-WARM = " Times count from when the clients have warmed up."
+WARM = " Times count from the moment when the load starts."
 SECOND = 1_000_000
 
 
@@ -63,7 +63,7 @@ def test_a_preset_makes_room_for_a_warm_up_that_would_leave_nothing():
 @pytest.mark.parametrize("at", ["2500ms", "3s", "5s"])
 def test_a_horizon_that_leaves_no_time_is_refused(at):
     with pytest.raises(
-        InputError, match="horizon: expected more than .* measures failed_at, got 3s"
+        InputError, match=r"horizon: expected more than .* measures failed_at, got 3s"
     ):
         sweep(FAILED, STEADY.replace(failed_at=at, horizon="3s"), replications=1)
 
@@ -94,7 +94,7 @@ def test_each_point_covers_its_own_failure_even_if_measuring_starts_before():
 
     table = sweep({"failed_at": ["1050ms", "4050ms"]}, scenario, replications=1, warm_up="0s")
 
-    assert list(table["availability"]) == [10 / 20, 40 / 50]
+    assert list(table["availability"]) == [10 / 50, 40 / 50]
 
 
 def test_a_late_fault_of_a_users_process_is_reported():
@@ -153,3 +153,16 @@ def test_a_run_that_is_short_for_its_random_failures_gets_a_warning(time, rest, 
     sentence = said(protocol=Echo, random_failures=[{"node": "node-*", **times, **rest}])
 
     assert ("set random_failures.start=stationary" in sentence) == warns
+
+
+@pytest.mark.parametrize("key", ["faults.0.duration", "failed_for"])
+def test_all_rows_are_measured_until_after_the_longest_outage(key):
+    """The window has 70 requests. Those in the last second of an outage meet their deadline."""
+    pause = {"faults": [{"at": "1s", "pause": "node-0", "duration": "1s"}]}
+    keys = {"failed_nodes": 1, "failed_at": "1s"} if key == "failed_for" else pause
+    scenario = STEADY.replace(protocol=Echo, nodes=1, request_timeout="10ms", **keys)
+
+    with warnings.catch_warnings(action="ignore"):  # nothing is learned
+        table = sweep({key: ["2s", "5s"]}, scenario, replications=1, warm_up="0s", diagnose=False)
+
+    assert list(table["availability"]) == pytest.approx([60 / 70, 30 / 70], abs=0.02)

@@ -305,8 +305,10 @@ class Home(Node):
 class Loading(Node):
     """Responds with an error at once until it has loaded its data, and then takes 30 ms."""
 
+    params: ClassVar = {"until": 3}
+
     def on_request(self, request):
-        if self.now < 3:
+        if self.now < self.params["until"]:
             self.reply(request, "error: still loading")
         else:
             self.env.process(self.serve(request))
@@ -336,6 +338,8 @@ class Sessions(Node):
         (SharedRandom, {}, 2),
         (Home, {"clients": 3}, 2),
         (Loading, {}, 32),
+        (Loading, {"params": {"until": 25}}, 32),
+        (Strict, {"params": {"start": 30}}, 2),
         (Sessions, {"clients": 2}, 2),
         (Sessions, {"delay": "200ms"}, 400),
     ],
@@ -385,7 +389,7 @@ CUT = {"faults": [{"at": "1s", "cut": ["node-1", "node-2"]}]}
     [
         ({}, "no", 1),
         ({"failed_nodes": 1}, "no", 1),
-        ({"failed_nodes": 2}, "no", 0),
+        ({"failed_nodes": 2}, "error", 0),
         ({"failed_nodes": 2, "failed_at": "1s", "warm_up": "0s"}, "no", 0.5),
         (CUT, "error: no quorum", 0.5),
         (CUT, "NotLeader", 0.5),
@@ -433,3 +437,36 @@ def test_messages_per_command_leave_out_the_warm_up():
     (row,) = sweep({}, replications=1, requests=10, acceptors=5).itertuples()
 
     assert (row.chosen, row.messages) == (7, 7 * 15)
+
+
+class NeedsHeartbeats(Node):
+    """Never calls `learned`, and refuses at once unless it has lately heard from a peer."""
+
+    heard_s = 0.0
+
+    def on_start(self):
+        self.on_timer("beat")
+
+    def on_timer(self, _):
+        self.send(self.peers, "beat")
+        self.set_timer("beat", 0.01)
+
+    def on_message(self, *_):
+        self.heard_s = self.now
+
+    def on_request(self, request):
+        self.reply(request, "done" if self.now < self.heard_s + 0.02 else "no leader")
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize(
+    "parts", [[["node-0"], ["node-1"], ["node-2"]], [["node-2"], ["node-0", "node-1"]]], ids=str
+)
+def test_refusals_behind_a_partition_are_one_long_stall(parts):
+    faults = [{"at": "1s", "partition": parts}]
+    keys = {"interarrival_min": "20ms", "interarrival_max": "20ms", "diagnose": False}
+
+    table = sweep({}, protocol=NeedsHeartbeats, faults=faults, replications=2, **keys)
+
+    assert table["availability"].mean() == pytest.approx(0.5, abs=0.03)
+    assert list(table["no_answer_us"]) == pytest.approx([2e6, 2e6], rel=0.03)
