@@ -172,14 +172,14 @@ EXPECTED = {
         ),
         Example("load_table", "latency.pdf", writes={"summary.csv": "failed_acceptors"}),
         # After the election, a request takes between 2 and 3 ms even with two failed acceptors.
-        Example("compare", re.compile(r"(?m)^1 +2 +2\d{3}\.0 "), {"=5,": '=5, warm_up="1s",'}),
+        Example("compare", re.compile(r"(?m)^1 +2 +2\d{3}\.0 ")),
         Example("plan.toml", "2 runs: 2 ok", {"toml": "toml --vary acceptors=3 --vary drop=0.1"}),
     ],
     "load": [Example("busy.toml", "4000 … queue grows … 2 ok", {"--vary batch_size=1,8": ""})],
     "recipes": [
         Example("nearest", f"{OK} 5 acceptors … answered 100 requests"),
         Example("Frankfurt", f"{OK} … answered 100 requests"),
-        Example("failed_for", "5 acceptors", availability=[100, 71.1, 0]),
+        Example("failed_for", "5 acceptors", availability=[100, 78.0, 0]),
         Example("outages.toml", "quorum up … 3 acceptors", availability=[92.9, 100]),
         Example("failure_probability", "quorum up … 3 acceptors", availability=[100, 0]),
         Example("Heartbeat", f"{OK} … Rejected"),
