@@ -5,10 +5,8 @@ from typing import Any
 
 from paxos_des.migrations.first_failures import translate_failure
 from paxos_des.migrations.first_scenarios import is_old_scenario
-from paxos_des.migrations.rule_versions import rules_of
+from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, rules_of
 
-NEEDS_EARLY_RETRIES = 0
-"""The rules of a failure that may depend on retries which no client makes any more."""
 EARLY_RETRY_US = 100_000
 """With this `request_timeout`, a client retries as soon as it did then."""
 _LAST_WITH_EARLY_RETRIES = 5

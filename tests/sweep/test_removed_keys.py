@@ -80,3 +80,11 @@ def test_a_failure_that_needs_early_retries_passes_only_after_a_fix():
 
     edit("start_s = 0.35", "start_s = 0")
     assert replay_failure("early-retry.json").verdict == "ok"
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_a_failure_that_needs_early_retries_can_be_saved_again():
+    Failure.load("early-retry.json").save("copy.json")
+    edit("def count(", "# A comment\ndef count(")
+
+    assert "violated only with early retries" in replay_failure("copy.json").reason
