@@ -3,7 +3,6 @@
 All of this is read from the record of a step. Nothing here says that a condition is wrong.
 """
 
-import ast
 from collections.abc import Container, Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
@@ -82,11 +81,8 @@ def _earlier_iterations(lines: Sequence[tuple[FunctionCall, RanLine]], end: int)
 
 def _delegates(line: RanLine, tested: Container[object]) -> bool:
     """Return whether a condition is just a call of a function that has `tested` something."""
-    test = getattr(line.statement.node, "test", None)
     inner = (one.statement for call in line.calls for one in call.all_lines())
-    return isinstance(getattr(test, "operand", test), ast.Call) and any(
-        statement in tested for statement in inner
-    )
+    return line.statement.tests_call and any(statement in tested for statement in inner)
 
 
 def place_of_output(call: HandlerCall, index: int, value: object) -> StatePlace | None:
@@ -133,9 +129,8 @@ def _tests_leading_to(
                 position = statement.start
                 if line.outcome is not None and _data_in(step, line):
                     yield step, statement
-            is_endless = isinstance(statement.node, ast.While) and not statement.is_condition
             is_first = line is function_call.lines[0] and not line.is_resumed
-            if is_first or (is_endless and statement.contains(wait)):
+            if is_first or (statement.is_endless and statement.contains(wait)):
                 return
 
 
@@ -173,15 +168,12 @@ def _for_caller(call: HandlerCall, read: Read) -> Read | None:
         return replace(
             read, expression=read.expression._replace(text=f"self.{describe_path(path)}")
         )
-    names = {one.id for one in ast.walk(read.expression.node) if isinstance(one, ast.Name)}
-    return read if names <= {"self", "len"} else None
+    return read if read.expression.variables <= {"self", "len"} else None
 
 
 def _operand(read: Read, assignment: RanLine | None, value: object) -> Operand:
     if assignment is None or not is_same(value, read.value):
         return Operand(read)
-    source = getattr(assignment.statement.node, "value", None)
-    parts = {ast.unparse(one) for one in getattr(source, "elts", [source]) if one}
     state = (one for one in assignment.reads if one.place and one.expression.is_shown)
-    state = (one for one in state if ast.unparse(one.expression.node) in parts)
+    state = (one for one in state if assignment.statement.copies(one.expression))
     return Operand(read, assignment, next((it for it in state if is_same(it.value, value)), None))
