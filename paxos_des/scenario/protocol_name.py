@@ -146,6 +146,12 @@ def _is_in_test(kind: type[Node]) -> bool:
     return kind.__module__.rpartition(".")[2].startswith("test_")
 
 
+def _may_serve_alone(kind: type[Node]) -> bool:
+    """Return whether a class responds to requests, rather than only passing them on."""
+    passes_on = calls(kind, "redirect") or calls(kind, "send")
+    return serves_requests(kind) and (calls(kind, "reply") or not passes_on)
+
+
 def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:
     """Return the classes beside a base of a class that may be other roles, with the class itself.
     A test module has many unrelated classes, so its own are not counted. A script's or a notebook's
@@ -162,7 +168,9 @@ def _possible_roles(kind: type[Node], *, is_object: bool) -> Kinds:
         if is_beside and sum(map(_has_outcome, roles.values())) != 1:
             continue
         extended = [one for one in roles.values() if issubclass(kind, one)]
-        if len(roles) > 1 and extended == [base]:
+        all_serve = all(map(_may_serve_alone, roles.values()))
+        are_alternatives = all_serve and _SUPPORTING_ROLES.isdisjoint(roles)
+        if len(roles) > 1 and extended == [base] and not are_alternatives:
             return {_group_name(role): kind if one is base else one for role, one in roles.items()}
     return {}
 

@@ -60,6 +60,7 @@ PAXOS = "Acceptor helps, Leader serves"
         ),
         ("Front serves, Cache helps", "Mine(Cache)", "front=Front cache=Mine"),
         ("Raft serves, Monitor helps", "Mine(Raft)", "raft=Mine monitor=Monitor"),
+        ("Raft serves, Zab serves", "Mine(Raft)", "node=Mine"),
         (f"{PAXOS}, Learner helps", "Mine(Acceptor,Leader)", "node=Mine"),
     ],
 )
@@ -94,14 +95,6 @@ def test_the_refusal_of_two_variants_names_one_that_works(is_beside):
 
     assert_refuses("name one", said)
     assert classes_of(Scenario(protocol=said[2].split()[-1])) == "acceptor=One leader=Leader"
-
-
-def test_a_variant_is_refused_if_the_classes_beside_its_base_could_each_run_alone():
-    file = write("Mine(Head) helps", imports=write("Head serves, Tail serves"))
-
-    for protocol in (file, f"{file}:Mine"):
-        assert_refuses(f"head={file}:Mine,tail=", in_process("run", protocol))
-    assert classes_of(Scenario(protocol=f"node={file}:Mine")) == "node=Mine"
 
 
 def test_the_refusal_of_unclear_roles_has_options_that_work():
