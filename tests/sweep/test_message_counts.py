@@ -1,10 +1,9 @@
 """A sweep counts the messages of each type."""
 
+from collections import Counter
 from dataclasses import dataclass
 
 import pandas as pd
-from collections import Counter
-
 import pytest
 from shell import ROOT, in_process
 
