@@ -172,6 +172,7 @@ class Oracle:
         self.is_strict = self._is_hasty = False
         self.fairness: Fairness | None = None
         self._keeps_bound = self._needs_bound = False  # the latest run does; all runs have to
+        self._load_us = 0  # when the load of the latest run started
         self._watch: FaultWatch | None = None  # of the latest run, in a failure of progress
         self._verdicts: dict[tuple[Scenario, Schedule, Continuation | None], bool] = {}
         choices = WatchedChoices(None, failure.schedule)
@@ -179,7 +180,7 @@ class Oracle:
         if violation is None or not is_same_bug(violation, failure):
             message = f"cannot shrink: the schedule does not violate {short_repr(failure.check)}"
             raise FailureError(message)
-        self._cause, self._first = violation.cause, violation
+        self._cause, self._first = violation.cause, self._since_load(violation)
         self._events_max = LONGER_FACTOR * events + LONGER_EVENTS
         # Whether times have to stay in their ranges: see `possible_runs`.
         self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
@@ -419,9 +420,15 @@ class Oracle:
         self._pass.events += events
         if violation is None or violation.check != self.failure.check:
             return None
-        if not _keeps_end(self.failure.scenario, self._first, scenario, violation):
+        if not _keeps_end(
+            self.failure.scenario, self._first, scenario, self._since_load(violation)
+        ):
             return None
         return (violation.time_us, events) if violation.cause == self._cause else None
+
+    def _since_load(self, violation: Violation) -> Violation:
+        """Time a violation of the latest run like the horizon, which leaves out a warm start."""
+        return msgspec.structs.replace(violation, time_us=violation.time_us - self._load_us)
 
     def _require_time(self) -> None:
         if self._is_late():
@@ -458,7 +465,7 @@ class Oracle:
             if events > events_max and self.is_final:
                 return None, events
             simulation.finish()
-            self._keeps_bound = bound.is_kept
+            self._keeps_bound, self._load_us = bound.is_kept, simulation.cluster.load_started_us
             if self._watch is not None:
                 self._watch.finish(simulation.cluster)
             return next(iter(simulation.suite.violations), None), events

@@ -209,3 +209,14 @@ def test_hypothesis_finds_it():
     search(Tells)
     with pytest.raises(AssertionError, match="at the end of the run"):
         search(Silent)
+
+
+@pytest.mark.parametrize("keys", ENDS)
+def test_a_failure_with_a_warm_start_shrinks_but_is_not_cut_short(keys):
+    scenario = quiet(Dirty, nodes=1, requests=12, warm_start="on", **keys)
+    run = simulate(scenario, seed=1)
+
+    small = shrink(Failure.of(scenario, run.schedule, "is-clean", {})).failure
+
+    assert (small.scenario.requests, small.schedule) == (1, ())
+    assert simulate(small.scenario.replace(protocol=CleansLate)).verdict == "ok"
