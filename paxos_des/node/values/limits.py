@@ -31,8 +31,8 @@ ITEM_BYTES = 32
 DIGITS_MAX = 4_300
 """By default, Python refuses to print a longer integer."""
 DOUBLINGS_MAX = 100
-"""How often a value may have been doubled by sharing, as in `log = (log, [log])`: a level holds the
-same part twice, or nothing but deep parts. A block of a chain also has data of its own."""
+"""How often a value may have been doubled by sharing, as in `log = (log, [log])`, without new data.
+The blocks of a chain and the vertices of a DAG have data of their own, so they do not count."""
 CHAIN_LEVELS_MAX = 800
 """The encoders exceed Python's recursion limit not far above this."""
 
@@ -132,6 +132,7 @@ class _Survey:
     def __init__(self, where: str) -> None:
         self._where = where
         self._heights: dict[int, int] = {}
+        self._bare: set[int] = set()  # the parts that hold nothing but deep parts
         self._size = self._doublings = 0
 
     def allows(self, value: object) -> bool:
@@ -157,8 +158,10 @@ class _Survey:
             height = max(height, below)
             if below > HEIGHT_MIN:
                 deep_parts.append(id(part))
-        if len(set(deep_parts)) < len(deep_parts) or 1 < len(deep_parts) == len(parts):
-            self._doublings += 1
+        if deep_parts and len(deep_parts) == len(parts):
+            self._bare.add(id(value))
+            if len(parts) > 1 and len(set(deep_parts) - self._bare) < len(parts):
+                self._doublings += 1
         heights[id(value)] = height + 1
         return height + 1
 

@@ -120,6 +120,22 @@ def test_a_chain_of_certified_blocks_is_allowed_until_it_is_too_deep_to_encode()
         limits.require_small(chain_of(401), "send")
 
 
+def next_round(vertices, number):
+    return tuple(Block(number, vertices) for _ in range(3))
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        reduce(next_round, range(140), ()),
+        reduce(lambda tip, view: Block(view, tip, tip), range(280), None),
+    ],
+    ids=["vertices with several parents", "a parent that is also the certified block"],
+)
+def test_shared_parts_with_data_of_their_own_are_not_taken_for_doubling(value):
+    assert limits.require_small(value, "send") > limits.VALUE_BYTES_MAX
+
+
 class Echoes(Node):
     def on_start(self):
         if self.name == "node-0":
