@@ -118,6 +118,62 @@ def test_many_waits_give_the_same_run_as_if_each_were_examined_in_each_step(wait
     assert simulate(waiters(wait, 100, []), seed=1).digest == digest
 
 
+@pytest.mark.parametrize("size", [3, 2000])
+@pytest.mark.parametrize("is_race", [False, True])
+def test_a_receive_whose_callback_was_removed_takes_no_message(size, is_race):
+    received = []
+
+    class Cancels(Node):
+        def on_start(self):
+            self.env.process(self.main())
+
+        def main(self):
+            events = [self.receive(Answer) for _ in range(size)]
+            events = [one | self.env.event() if is_race else one for one in events]
+            for event in events:
+                event.callbacks.append(received.append)
+            yield self.env.timeout(1)
+            for event in events:
+                event.callbacks.remove(received.append)
+            self.send(self.name, Answer(1))
+            received.append((yield self.receive(Answer)))
+
+    assert not simulate(alone(Cancels)).violations
+    assert received == [("node-0", Answer(1))]
+
+
+@pytest.mark.parametrize("others", [0, 40])
+def test_which_process_gets_a_message_does_not_depend_on_the_number_of_other_waits(others):
+    winners = []
+
+    class Races(Node):
+        def on_start(self):
+            for _ in range(others):
+                (self.receive(Noise) | self.env.event()).callbacks.append(winners.append)
+            deadline = self.env.timeout(1)
+            self.env.process(self.race(deadline))
+            self.env.process(self.main(deadline, self.start_process(self.idle())))
+
+        def idle(self):
+            yield self.env.event()
+
+        def race(self, deadline):
+            arrival = self.receive(Answer)
+            yield arrival | deadline
+            yield arrival
+            winners.append("race")
+
+        def main(self, deadline, idle):
+            yield deadline
+            self.interrupt_process(idle)  # the race is decided, but its process is yet to resume
+            self.send(self.name, Answer(1))
+            yield self.receive(Answer)
+            winners.append("main")
+
+    assert not simulate(alone(Races)).violations
+    assert winners == ["main"]
+
+
 SHAPES = {
     "list": list,
     "tuple": tuple,

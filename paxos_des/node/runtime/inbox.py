@@ -74,6 +74,7 @@ class Inbox:
         # The longest wait comes first.
         self.waiting: dict[Timer | int, _Wait] = {}
         self._index: _WaitIndex | None = None  # once there are many waits
+        self.drop_if_abandoned: Callable[[Receive], bool] | None = None  # likewise
         self.kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
         self._count = 0
         self.checked_types: deque[tuple[type, ...]] = deque(maxlen=_CHECKED_MAX)
@@ -105,6 +106,8 @@ class Inbox:
             waits = self._index.longest_of_each_type(waits)
         for timer, (wanted, resume) in waits.items():
             if not wanted.types or isinstance(message, wanted.types):
+                if self.drop_if_abandoned and type(timer) is int and self.drop_if_abandoned(wanted):
+                    return self.put(sender, message, handler)
                 del self.waiting[timer]
                 self.received.add(kind)
                 if self.bypassed_us:

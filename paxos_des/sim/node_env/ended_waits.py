@@ -13,8 +13,8 @@ def affected_waits(waits: dict[int, Entry], ended: list[Event]) -> list[Entry]:
     """Return the entries of a table, whose keys are the `id`s of events, that belong to the `ended`
     events: those that were processed, or whose process was interrupted.
 
-    Callers examine a table of up to `FEW_WAITS` entries in full, and so also notice a program that
-    removes callbacks itself.
+    This misses an event whose callbacks the node has removed itself. In a table of more than
+    `FEW_WAITS` entries, that is noticed only when the event's message or time comes.
     """
     events = ended.copy()
     for event in events:  # the list grows

@@ -98,7 +98,7 @@ class EnvProcesses:
         event._ok, event._value = is_ok, value
         process._resume(event)
         self._env._active_proc = caller
-        self._env.receives.drop_abandoned()
+        self._env.receives.drop_abandoned(due for *_, due in self._env._queue)
         self._env.ensure_step()
 
     def _wrap(self, process: Process, info: ProcessInfo, function: str) -> None:

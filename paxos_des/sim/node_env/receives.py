@@ -5,7 +5,7 @@ already triggered have been processed. So no message is lost to a race that is a
 to a process that is about to be interrupted.
 """
 
-from collections.abc import Callable, Sized
+from collections.abc import Callable, Iterable, Sized
 from functools import partial
 from operator import itemgetter
 from typing import Any
@@ -122,13 +122,25 @@ class Receives:
                 arrivals[types] = kept[0][0]
         return arrivals
 
-    def drop_abandoned(self) -> None:
-        """Stop listening for the events that have lost a race, or whose process was interrupted."""
+    def drop_abandoned(self, suspects: Iterable[Event] = ()) -> None:
+        """Stop listening for the events that have lost a race, or whose process was interrupted.
+        Of many waits, examine only those that belong to an ended event or to one of the `suspects`.
+        """
         waits = self.listening
-        is_few = len(waits) <= FEW_WAITS
-        for receive in [*waits.values()] if is_few else affected_waits(waits, self._ended):
+        if len(waits) <= FEW_WAITS:
+            examined = [*waits.values()]
+        else:
+            examined = affected_waits(waits, [*self._ended, *suspects])
+            self._runtime.open_inbox().drop_if_abandoned = self._drop_if_abandoned
+        for receive in examined:
             if not is_awaited(receive):
                 del waits[id(receive)], self._runtime.open_inbox().waiting[id(receive)]
+
+    def _drop_if_abandoned(self, receive: Receive) -> bool:
+        """Return whether the node has itself removed an event's callbacks; if so, drop all such."""
+        if is_abandoned := not is_awaited(receive):
+            self.drop_abandoned(self.listening.values())
+        return is_abandoned
 
     def listen(self) -> None:
         """At the end of a step, let the new events listen in place of the abandoned ones."""
