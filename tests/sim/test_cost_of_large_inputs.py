@@ -199,6 +199,7 @@ def writer(shape, size, **keys):
 @pytest.mark.parametrize("shape", SHAPES)
 def test_entries_that_were_stored_before_need_no_calls(shape):
     """Short logs are simply walked, so this compares two stretches of 40 writes."""
+    copies._CONSTANTS.clear()  # or it may overflow during one of the runs
     first, second, third = (calls_in(writer(shape, size), ["call"]) for size in (70, 110, 150))
 
     assert third - second < 1.1 * (second - first)
