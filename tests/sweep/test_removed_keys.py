@@ -24,8 +24,8 @@ def _project(tmp_path, monkeypatch):
         yield
 
 
-def edit(old, new):
-    file = Path("counter.py")
+def edit(old, new, name="counter.py"):
+    file = Path(name)
     file.write_text(file.read_text(encoding="utf-8").replace(old, new), encoding="utf-8")
 
 
@@ -76,7 +76,7 @@ def test_a_failure_whose_client_connected_at_once_is_the_same_run():
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_a_failure_that_needs_early_retries_passes_only_after_a_fix():
     edit("def count(", "# A comment\ndef count(")
-    assert "violated only with early retries" in replay_failure("early-retry.json").reason
+    assert "only if clients start as they used to" in replay_failure("early-retry.json").reason
 
     edit("start_s = 0.35", "start_s = 0")
     assert replay_failure("early-retry.json").verdict == "ok"
@@ -87,4 +87,13 @@ def test_a_failure_that_needs_early_retries_can_be_saved_again():
     Failure.load("early-retry.json").save("copy.json")
     edit("def count(", "# A comment\ndef count(")
 
-    assert "violated only with early retries" in replay_failure("copy.json").reason
+    assert "only if clients start as they used to" in replay_failure("copy.json").reason
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_a_failure_does_not_pass_because_the_warm_up_delays_its_fault():
+    edit("def count(", "# A comment\ndef count(", "forgetful.py")
+    assert replay_failure("early-crash.json").verdict == "unknown"
+
+    edit("forgets_until_s = 0.7", "forgets_until_s = 0", "forgetful.py")
+    assert replay_failure("early-crash.json").verdict == "ok"
