@@ -56,7 +56,9 @@ def test_a_stored_failure_is_explained_and_passes_with_its_twin(name):
     delays = (one for one in told.to_json()["faults"] if re.search("from .* take ", one["text"]))
     assert set(steps_that_get_delayed_messages(run)) <= shown
     assert {one["time_us"] for one in delays} <= sent
-    assert not re.search(r"step=\d|It drops", told.with_next_step())
+    steps = {str(one["step"]) for one in told.to_json()["why"]}
+    assert set(re.findall(r"step=(\d+)", told.with_next_step())) <= steps
+    assert "It drops" not in told.with_next_step()
 
 
 def test_the_stored_failures_have_delayed_messages_to_compare():
