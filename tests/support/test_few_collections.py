@@ -3,7 +3,12 @@
 import gc
 from weakref import WeakSet
 
-from paxos_des.support.garbage import few_collections
+import pytest
+
+from paxos_des import Scenario
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.search import fuzz, shrink
+from paxos_des.support.garbage import YOUNG_OBJECTS, few_collections
 
 
 class Helper:
@@ -25,3 +30,35 @@ def test_cycles_are_still_collected_and_the_threshold_is_restored():
         gc.set_threshold(*before)
 
     assert 20 < most < 200
+
+
+@pytest.fixture
+def thresholds(monkeypatch):
+    """The first threshold of the collector in each run."""
+    found, run = [], Simulation.run
+
+    def noting_run(simulation):
+        found.append(gc.get_threshold()[0])
+        run(simulation)
+
+    monkeypatch.setattr(Simulation, "run", noting_run)
+    before = gc.get_threshold()
+    gc.set_threshold(700)
+    yield found
+    gc.set_threshold(*before)
+
+
+def test_a_search_from_python_collects_rarely(thresholds):
+    fuzz("duel", seeds=4)
+
+    assert min(thresholds) >= YOUNG_OBJECTS
+
+
+def test_shrinking_from_python_collects_rarely(thresholds):
+    scenario = Scenario.named("duel").replace(protocol="ignores-accepted-values")
+    failure = fuzz(scenario, max_failures=1, shrink=False).bugs[0].failure
+    thresholds.clear()
+
+    shrink(failure, runs_max=5)
+
+    assert min(thresholds) >= YOUNG_OBJECTS

@@ -54,6 +54,7 @@ from paxos_des.search.shrinking.oracle import (
 from paxos_des.search.shrinking.pass_order import Shrinker
 from paxos_des.sim.choices import Choice
 from paxos_des.support.display import display_str
+from paxos_des.support.garbage import few_collections
 from paxos_des.support.time_limit import TimeIsUp, time_limit
 
 RESULT_S = 1.0
@@ -92,6 +93,7 @@ class Shrunk:
 
 
 @quiet_nodes()
+@few_collections()
 def shrink(
     failure: Failure | Run | str | Path,
     *,
