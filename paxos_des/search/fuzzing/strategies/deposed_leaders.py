@@ -38,7 +38,7 @@ STRETCH = 4
 """The victim is away for up to so many times the longest duration of the nemesis."""
 WORKLOAD_KEYS = (
     "requests", "think_min", "think_max", "arrivals", "interarrival_min", "interarrival_max",
-    "arrival_rate", "first_contact", "client_routing", "connections", "faults",
+    "arrival_rate", "first_contact", "client_routing", "faults",
 )  # fmt: skip
 """A script of requests would contradict any of these keys."""
 _MOSTLY_QUICK = {0.0: 0, 0.001: 100, 0.999: 100, 1.0: 999}
