@@ -20,11 +20,12 @@ from paxos_des.support.reachable_code import code_of
 def node_warnings(cluster: Cluster) -> list[Diagnostic]:
     """Return the warnings. They name classes, not nodes, so that runs can be counted."""
     roster, found = cluster.roster, [*ignored_attributes(cluster.roster)]
-    if roster.has_long_timer:
+    if roster.longest_timer_us > roster.horizon_us:
         unit = ", or shorten env.timeout with time_unit" if timeout_users(roster) else ""
+        horizon = format_duration(cluster.given_scenario.horizon_us)
         text = (
-            f"a timeout never fires, because it is longer than the horizon of "
-            f"{format_duration(roster.horizon_us)}: times are in seconds (raise horizon{unit})"
+            "a timeout never fires, because it is longer than the horizon of "
+            f"{horizon}: times are in seconds (raise horizon{unit})"
         )
         found.append(Diagnostic("long-timer", "horizon", text))
     is_inactive = None in (roster.first_contact_us, roster.first_learned_us)

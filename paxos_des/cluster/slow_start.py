@@ -32,6 +32,7 @@ class Start(NamedTuple):
     time_us: int
     decided_us: int  # the first learned value or response; 0 if there is none
     env_users: tuple[type, ...]  # see `timeout_users`
+    load_started_us: int  # the scenario's times count from here
 
 
 def start_of(cluster: Cluster) -> Start | None:
@@ -53,7 +54,7 @@ def start_of(cluster: Cluster) -> Start | None:
         start_us = contact_us
     if start_us is None:
         return None
-    return Start(start_us, min(decided, default=0), timeout_users(roster))
+    return Start(start_us, min(decided, default=0), timeout_users(roster), cluster.load_started_us)
 
 
 def _only_greets(cluster: Cluster) -> bool:
@@ -95,9 +96,12 @@ def _names_timeout(kind: type) -> bool:
 
 def slow_start(start: Start | None, scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield advice if a run started only after the faults of a scenario, or after its horizon."""
+    if start is None:
+        return
     nemesis = scenario.nemesis
     end_us = scenario.horizon_us if nemesis is None else nemesis.until_us
-    if start is not None and start.time_us >= end_us:
+    end_us += start.load_started_us
+    if start.time_us >= end_us:
         subject = "the run" if nemesis is None else "the faults"
         finding = f"the protocol was idle until {subject} had ended at {format_duration(end_us)}"
         advice = _advice(start.env_users, start.time_us, has_nemesis=nemesis is not None)
@@ -111,7 +115,7 @@ def why_faults_are_short(start: Start | None, scenario: Scenario) -> str | None:
         return None
     if start.time_us >= 2 * max(nemesis.lasts_us[1], USUAL_START_US):
         missing, time_us = "faults that last as long as the protocol's first timeout", start.time_us
-    elif start.decided_us >= nemesis.until_us:
+    elif start.decided_us >= start.load_started_us + nemesis.until_us:
         missing, time_us = "faults during or after the first decision", start.decided_us
     else:
         return None

@@ -352,6 +352,18 @@ def test_an_awkward_start_changes_no_number(protocol, keys, latency_ms):
     assert point["throughput"] == pytest.approx(50 * keys.get("clients", 1), rel=0.05)
 
 
+@pytest.mark.parametrize(
+    ("start", "expected"), [(5, set()), (25, set()), (500, {"long-timer", "slow-start"})]
+)
+def test_only_a_start_that_outlasts_the_warm_up_is_too_slow(start, expected):
+    keys = {"params": {"start": start}, "client_retries": "off", "request_timeout": "40s"}
+
+    table = sweep({}, protocol=Counter, **BRIEF, **keys)
+
+    kinds = {one["kind"] for one in table.attrs["diagnostics"]}
+    assert kinds & {"long-timer", "slow-start"} == expected
+
+
 class Declines(Node):
     """node-2 needs node-1 for each write. After 100 ms without it, it declines."""
 
