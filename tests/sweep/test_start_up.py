@@ -402,6 +402,7 @@ CUT = {"faults": [{"at": "1s", "cut": ["node-1", "node-2"]}]}
         ({}, "no", 1),
         ({"failed_nodes": 1}, "no", 1),
         ({"failed_nodes": 2}, "error", 0),
+        ({"failed_nodes": 2}, "no", 0),
         ({"failed_nodes": 2, "failed_at": "1s", "warm_up": "0s"}, "no", 0.5),
         (CUT, "error: no quorum", 0.5),
         (CUT, "NotLeader", 0.5),
