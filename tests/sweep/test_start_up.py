@@ -483,3 +483,21 @@ def test_refusals_behind_a_partition_are_one_long_stall(parts):
 
     assert table["availability"].mean() == pytest.approx(0.5, abs=0.03)
     assert list(table["no_answer_us"]) == pytest.approx([2e6, 2e6], rel=0.03)
+
+
+class Misspelt(Staggered):
+    invariant = (lambda _: None,)
+
+
+@pytest.mark.parametrize(
+    ("options", "code", "passed"),
+    [((), 3, "1 ok apart from the warnings"), (("--ignore=unused-member",), 0, "1 ok")],
+)
+def test_the_count_of_runs_agrees_with_the_verdict(options, code, passed):
+    brief = ("--set=horizon=900ms", "--deadline=500ms", "--replications=1", "--jobs=1")
+    protocol = f"--protocol={__file__}:Misspelt"
+
+    result = in_process("sweep", protocol, "--check=no-exceptions", *brief, *options)
+
+    assert result[0] == code
+    assert f"1 run: {passed}, 0 violated, 0 unknown" in result[1]
