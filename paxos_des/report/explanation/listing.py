@@ -114,11 +114,6 @@ class Listing:
                 note += (". Another copy is handled in ", other.number)
         if call.timer is not None:
             note += (", as set in ", call.timer.set_in)
-        if type(call.message) is messages.Request:
-            command = call.message.command
-            for other in self._origins.arrivals(command.client, command.sequence)[:_ROUNDS_MAX]:
-                if other is not call:
-                    note += (f". It also reaches {other.node} in ", other.number)
         return note
 
     def _section(self, title: str, notes: Iterable[Note]) -> Iterator[Row]:

@@ -1,5 +1,6 @@
 """Explanations of nodes that wait: in a process, or for their recovery."""
 
+import re
 from typing import NamedTuple
 
 import pytest
@@ -153,3 +154,16 @@ def test_a_number_for_each_node_is_shown_whole():
     vector = {f"node-{at}": 1001 * (at == 0) for at in range(5)}
 
     assert describe_data(vector, 32, lambda _: False) == str(vector)
+
+
+class Ignores(Node):
+    def on_request(self, request): ...
+
+
+def test_an_opened_step_does_not_present_retries_as_the_same_message():
+    run = run_of(Ignores, request_timeout="100ms")
+    last = re.findall(r"(?m)^#(\d+) .* ← client-0", run.explain(node="node-0"))[-1]
+
+    heading = run.explain(step=int(last)).splitlines()[0]
+
+    assert re.search(r", sent in #\d+ at [\d.]+ m?s$", heading)
