@@ -167,3 +167,25 @@ def test_an_opened_step_does_not_present_retries_as_the_same_message():
     heading = run.explain(step=int(last)).splitlines()[0]
 
     assert re.search(r", sent in #\d+ at [\d.]+ m?s$", heading)
+
+
+class StuckInTurn(Node):
+    """Each node gets stuck on the same line, but only node-2 after the last progress."""
+
+    def on_start(self):
+        self.set_timer("work", 0.01 * (1 + self.nodes.index(self.name)))
+
+    def on_timer(self, _):
+        self.learned(0, "x")
+        self.env.process(self.collect())
+
+    def on_request(self, request): ...
+
+    def collect(self):
+        yield self.receive(Ack)
+
+
+def test_all_nodes_that_are_stuck_on_one_line_are_named():
+    text = run_of(StuckInTurn, request_timeout="50ms").explain()
+
+    assert "(on node-0 since 10 ms, on node-1 since 20 ms, on node-2 since 30 ms)" in text
