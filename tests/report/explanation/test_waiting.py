@@ -22,8 +22,8 @@ class Ack(NamedTuple):
 
 
 def run_of(protocol, seed=0, **keys):
-    usual = {"requests": 1, "delay": "1ms", "liveness_deadline": "1s", "horizon": "2s"}
-    return simulate(Scenario(protocol=protocol, nodes=3, **usual | keys), seed=seed)
+    usual = {"nodes": 3, "requests": 1, "delay": "1ms", "liveness_deadline": "1s", "horizon": "2s"}
+    return simulate(Scenario(protocol=protocol, **usual | keys), seed=seed)
 
 
 class Stuck(Node):
@@ -189,3 +189,23 @@ def test_all_nodes_that_are_stuck_on_one_line_are_named():
     text = run_of(StuckInTurn, request_timeout="50ms").explain()
 
     assert "(on node-0 since 10 ms, on node-1 since 20 ms, on node-2 since 30 ms)" in text
+
+
+class NeedsBoth(Node):
+    def on_start(self):
+        self.env.process(self.collect())
+        if self.name == "node-1":
+            self.send("node-0", Ask(1))
+
+    def on_request(self, request): ...
+
+    def collect(self):
+        yield self.env.timeout(0)
+        yield self.receive(Ask) & self.receive(Ack)
+
+
+@pytest.mark.parametrize(("nodes", "missing"), [(1, "Ask and Ack"), (2, "Ack")])
+def test_a_wait_for_several_messages_names_those_that_are_missing(nodes, missing):
+    text = run_of(NeedsBoth, nodes=nodes, request_timeout="2s").explain()
+
+    assert re.search(rf"collect waits for {missing} at \S+ \(on node-0 ", text)
