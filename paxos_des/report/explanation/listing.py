@@ -146,6 +146,8 @@ class Listing:
             yield from self._output(HeldOutput(call, lost_us=call.lost_output_us))
         if call.kept:
             yield ("queues the message in the inbox",)
+        if call.received_by:
+            yield (f"{call.received_by} receives the message, but keeps waiting",)
         for kept in call.taken:
             yield ("takes the message received in ", kept.number, " from its inbox")
         for taken in call.unclaimed:

@@ -209,3 +209,11 @@ def test_a_wait_for_several_messages_names_those_that_are_missing(nodes, missing
     text = run_of(NeedsBoth, nodes=nodes, request_timeout="2s").explain()
 
     assert re.search(rf"collect waits for {missing} at \S+ \(on node-0 ", text)
+
+
+def test_a_message_that_completes_part_of_a_condition_is_not_said_to_change_nothing():
+    run = run_of(NeedsBoth, request_timeout="2s")
+    (number,) = re.findall(r"(?m)^#(\d+) .* Ask", steps := run.explain(node="node-0"))
+
+    assert re.search(r"Ask\(id=1\)\n +collect receives it, but keeps waiting\n", steps)
+    assert "collect receives the message, but keeps waiting" in run.explain(step=int(number))
