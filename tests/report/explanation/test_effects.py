@@ -136,3 +136,18 @@ def test_the_table_shows_a_vote_that_was_sent_but_is_not_durable(kind, cell):
     assert ("(before its writes are durable)" in run.explain(node="acceptor-0")) == (
         kind is SendsEarly
     )
+
+
+class ChangesMany(Node):
+    def on_start(self):
+        self.table = dict.fromkeys(range(10), 0)
+        self.set_timer("go", 0.001)
+
+    def on_timer(self, _):
+        self.table = dict.fromkeys(range(10), 1)
+        self.a = self.b = self.c = self.d = self.e = self.f = self.g = 1
+        raise ValueError
+
+
+def test_an_attribute_whose_changes_are_shown_in_part_is_not_listed_as_another():
+    assert re.search(r"also changes .*more of table", run_of(ChangesMany, nodes=1).explain())
