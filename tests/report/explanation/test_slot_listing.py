@@ -79,7 +79,8 @@ def test_each_message_of_paxos_for_a_slot_is_listed_and_no_step_of_another_slot(
     assert not re.search(r"←.*(Accepted|Accept)\(slot=2", text)
 
 
-def test_a_trace_lists_the_same_steps_as_its_run():
+def test_a_trace_lists_the_same_steps_as_its_run(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     run = simulate("duel", seed=0)
     run.trace.save("run.jsonl")
 
