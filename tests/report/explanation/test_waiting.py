@@ -217,3 +217,15 @@ def test_a_message_that_completes_part_of_a_condition_is_not_said_to_change_noth
 
     assert re.search(r"Ask\(id=1\)\n +collect receives it, but keeps waiting\n", steps)
     assert "collect receives the message, but keeps waiting" in run.explain(step=int(number))
+
+
+class AlsoWaitsForTime(NeedsBoth):
+    def collect(self):
+        yield self.env.timeout(0)
+        yield self.receive(Ack) & self.env.timeout(0.1)
+
+
+def test_a_timeout_that_cannot_end_a_wait_is_not_said_to_be_missing():
+    text = run_of(AlsoWaitsForTime, nodes=1, request_timeout="2s").explain()
+
+    assert re.search(r"collect waits for Ack at \S+ where a timeout is joined with & ", text)
