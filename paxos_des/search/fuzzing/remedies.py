@@ -20,7 +20,7 @@ _TAKES_NO_REQUESTS = (
 )
 _NEEDS_NO_FAULT = "The cluster stalls without any fault."
 _MEANT_TO_WAIT = (
-    "The cluster stalls only while a node stays down or cut off. That is a bug in a protocol that "
+    "This run stalls only while a node stays down or cut off. That is a bug in a protocol that "
     "needs just a quorum, such as Paxos or Raft. Only one that waits for the node by design, such "
     'as two-phase commit, should declare nodes_needed = "all", or the number that it needs.'
 )
