@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.node.runtime.own_methods import calls
+from paxos_des.node.runtime.own_methods import uses_learned
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sweep.sweep_hooks import Row
@@ -32,5 +32,4 @@ def has_nothing_to_decide(decided: Sequence[float | None], scenario: Scenario) -
     """Return whether a point's protocol does not use `learned`, so that `decided` must stay empty.
     For a leader election, 0% would wrongly suggest a failure.
     """
-    kinds = scenario.definition.kinds.values()
-    return not (any(decided) or any(calls(kind, "learned") for kind in kinds))
+    return not (any(decided) or uses_learned(scenario.definition.kinds.values()))

@@ -331,6 +331,21 @@ class Sessions(Node):
             self.sessions.add(request.client)
 
 
+class Warming(Node):
+    """Declines at once for 3 s, in words of its own. After that, a write takes 30 ms."""
+
+    def on_request(self, request):
+        if self.now < 3:
+            self.reply(request, "one moment")
+        else:
+            self.env.process(self.write(request))
+
+    def write(self, request):
+        yield self.env.timeout(0.03)
+        self.learned(request.number, request.number)
+        self.reply(request, "done")
+
+
 @pytest.mark.parametrize(
     ("protocol", "keys", "latency_ms"),
     [
@@ -339,6 +354,7 @@ class Sessions(Node):
         (Home, {"clients": 3}, 2),
         (Loading, {}, 32),
         (Loading, {"params": {"until": 25}}, 32),
+        (Warming, {}, 32),
         (Strict, {"params": {"start": 30}}, 2),
         (Sessions, {"clients": 2}, 2),
         (Sessions, {"delay": "200ms"}, 400),
