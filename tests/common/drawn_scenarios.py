@@ -166,7 +166,7 @@ def _free_keys(scale: Scale) -> Strategies:
         "request_timeout_us": time(100, 10, 10_000),
         "retry_jitter": _mostly(0, 0.1, 1),
         "default_seed": _mostly(None, 0, 5),
-        "failed_at_us": _one_of(0, 0, 5 * unit_us, 200 * unit_us),
+        "failed_at_us": _one_of(0, 0, 5 * unit_us, 70 * unit_us),  # before every horizon
         "failed_for_us": _mostly(None, unit_us, 100 * unit_us),
         "fault_jitter_us": _mostly(0, 20 * unit_us),
         "failed_order": _one_of("index", "nearest", "farthest", "random"),
