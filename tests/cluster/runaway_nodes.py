@@ -117,9 +117,14 @@ class Talks(Node):
         self.reply(request)
 
 
+def cpu_s():
+    times = os.times()
+    return times.user + times.system  # the limit counts both, and this call is mostly system time
+
+
 class SlowOrEndless(Answers):
     def on_request(self, request):
-        until_s = os.times().user + 0.2
-        while self.now > 0.0075 or os.times().user < until_s:
+        until_s = cpu_s() + 0.2
+        while self.now > 0.0075 or cpu_s() < until_s:
             pass
         self.reply(request)
