@@ -331,6 +331,18 @@ class Sessions(Node):
             self.sessions.add(request.client)
 
 
+class Sluggish(Node):
+    """For 3 s, it responds only to retries."""
+
+    def on_start(self):
+        self.seen = set()
+
+    def on_request(self, request):
+        if self.now > 3 or request in self.seen:
+            self.reply(request)
+        self.seen.add(request)
+
+
 class Warming(Node):
     """Declines at once for 3 s, in words of its own. After that, a write takes 30 ms."""
 
@@ -355,6 +367,7 @@ class Warming(Node):
         (Loading, {}, 32),
         (Loading, {"params": {"until": 25}}, 32),
         (Warming, {}, 32),
+        (Sluggish, {"nodes": 1, "request_timeout": "100ms"}, 2),
         (Strict, {"params": {"start": 30}}, 2),
         (Sessions, {"clients": 2}, 2),
         (Sessions, {"delay": "200ms"}, 400),
@@ -443,6 +456,13 @@ def test_all_faults_count_from_the_start_of_the_load():
     failed_us, healed_us, triggered_us = (one["time_us"] - run.load_started_us for one in changes)
     assert (failed_us, healed_us, 100_000 < triggered_us < 140_000) == (50_000, 70_000, True)
     assert run.stats.simulated_us == run.load_started_us + 300_000
+
+
+def test_messages_are_lost_by_chance_only_after_the_warm_up():
+    run = simulate("steady", warm_start="on", drop=0.5, horizon="300ms", seed=1)
+
+    lost = [one for one in run.trace if one["event"] == "send" and None in one["delays_us"]]
+    assert lost[0]["time_us"] >= run.load_started_us > 0
 
 
 def test_a_job_waits_for_a_fault_after_its_last_request():

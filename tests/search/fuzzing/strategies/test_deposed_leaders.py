@@ -44,6 +44,7 @@ MISTAKES = {
 TWINS = {
     "commit point": commit_points.Replica,
     "grants": commit_points.Leased,
+    "polled lease": with_acceptors(leased_leaders.Leader),
     "handover": with_acceptors(leased_leaders.HandsOver),
     "timer": BUGS["lease.TrustsTimer"].twin_keys()["protocol"],
 }
