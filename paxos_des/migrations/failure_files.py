@@ -5,7 +5,7 @@ from typing import Any
 
 from paxos_des.migrations.first_failures import translate_failure
 from paxos_des.migrations.first_scenarios import is_old_scenario
-from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, rules_of, without_rules
+from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, keeps_connections, rules_of
 
 EARLY_RETRY_US = 100_000
 """With this `request_timeout`, a client retries as soon as it did then."""
@@ -27,9 +27,8 @@ def rules_of_failure(keys: Mapping[str, Any], version: object, violated_us: int)
     is_sticky = keys.get("client_routing") == "sticky" and "nodes" in keys
     has_defaults = all(keys.get(key, value) == value for key, value in _EARLY_RETRIES.items())
     may_have_retried = keys.get("rules", 1) != 1 and violated_us >= EARLY_RETRY_US
-    # The warm start that replaces its `connections` delays its faults.
-    has_waited = without_rules(keys, "").get("warm_start") == "on"
-    if is_old and (has_waited or (is_sticky and has_defaults and may_have_retried)):
+    starts_differently = not keeps_connections(keys)
+    if is_old and (starts_differently or (is_sticky and has_defaults and may_have_retried)):
         return NEEDS_EARLY_RETRIES
     return rules_of(keys)
 

@@ -52,6 +52,20 @@ def test_clients_that_waited_for_their_connections_warm_up_instead():
     assert simulate(scenario, seed=1).load_started_us > 350_000
 
 
+def test_clients_that_connected_at_once_to_different_nodes_do_not_wait():
+    edit("nodes = 1", "nodes = 3\nclients = 2", "scenario.toml")
+    both = '"node-2", at = "0us" }, { client = "client-1", node = "node-1", at = "0us"'
+    edit('"node-0", at = "400ms"', both, "scenario.toml")
+
+    with pytest.warns(UserWarning, match="remove connections"):
+        run = simulate(Scenario.load("scenario.toml"), seed=1)
+
+    sends = [one for one in run.trace if one["event"] == "send" and "client" in one["node"]]
+    first_contacts = {one["node"]: one["to"][0] for one in reversed(sends)}
+    assert first_contacts == {"client-0": "node-2", "client-1": "node-1"}
+    assert run.load_started_us == 0
+
+
 def test_a_trace_is_shown_and_checked():
     assert "client-0 #2 increment" in in_process("show", "connections.jsonl")[1]
     assert in_process("check", "connections.jsonl", "--trust")[0] == 0
@@ -76,7 +90,7 @@ def test_a_failure_whose_client_connected_at_once_is_the_same_run():
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_a_failure_that_needs_early_retries_passes_only_after_a_fix():
     edit("def count(", "# A comment\ndef count(")
-    assert "only if clients start as they used to" in replay_failure("early-retry.json").reason
+    assert "clients start differently now" in replay_failure("early-retry.json").reason
 
     edit("start_s = 0.35", "start_s = 0")
     assert replay_failure("early-retry.json").verdict == "ok"
@@ -87,7 +101,7 @@ def test_a_failure_that_needs_early_retries_can_be_saved_again():
     Failure.load("early-retry.json").save("copy.json")
     edit("def count(", "# A comment\ndef count(")
 
-    assert "only if clients start as they used to" in replay_failure("copy.json").reason
+    assert "clients start differently now" in replay_failure("copy.json").reason
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
