@@ -446,6 +446,59 @@ def test_a_refusal_is_not_service(keys, refusal, availability):
     assert table["availability"].mean() == pytest.approx(availability, abs=0.03)
 
 
+def on_table(state, operation):
+    state, (name, key) = state or frozenset(), operation
+    if (key in state) == (name == "create"):
+        return state, "error: it exists" if key in state else "error: no such key"
+    return state | {key}, "ok"
+
+
+def create_or_look_up(random, *_):
+    return random.choice(("create", "lookup")), random.randrange(200)
+
+
+class Table(Node):
+    """Logs only changes. From `closes_at` on, it refuses everything."""
+
+    operations = create_or_look_up
+    params: ClassVar = {"closes_at": 1e9}
+    keys = frozenset()
+
+    def on_request(self, request):
+        if self.now > self.params["closes_at"]:
+            return self.reply(request, "error: closed")
+        keys, result = on_table(self.keys, request.operation)
+        if keys != self.keys:
+            self.keys = keys
+            self.learned(len(keys) - 1, request)
+        return self.reply(request, result)
+
+
+class ModelledTable(Table):
+    model = on_table
+
+
+class TableWithNewKeys(Table):
+    operations = staticmethod(lambda random, _, key: (random.choice(("create", "lookup")), key))
+
+
+@pytest.mark.parametrize("protocol", [ModelledTable, TableWithNewKeys])
+def test_an_applications_own_error_is_service_even_if_it_is_not_logged(protocol):
+    table = sweep({}, protocol=protocol, nodes=1, replications=2, diagnose=False)
+
+    assert list(table["availability"]) == [1, 1]
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("closes_at", [0, 10])
+def test_a_node_with_a_quorum_can_refuse_too(closes_at):
+    keys = {"params": {"closes_at": closes_at}, "warm_up": "10s", "horizon": "12s"}
+
+    table = sweep({}, protocol=TableWithNewKeys, nodes=1, replications=1, diagnose=False, **keys)
+
+    assert table["availability"][0] < 0.03
+
+
 def test_all_faults_count_from_the_start_of_the_load():
     faults = [{"at": "100ms", "on": {"sends": "Accepted"}, "fail": "it"}]
     keys = {"failed_acceptors": 1, "failed_at": "50ms", "failed_for": "20ms", "horizon": "300ms"}
