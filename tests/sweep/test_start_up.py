@@ -482,9 +482,19 @@ class TableWithNewKeys(Table):
     operations = staticmethod(lambda random, _, key: (random.choice(("create", "lookup")), key))
 
 
-@pytest.mark.parametrize("protocol", [ModelledTable, TableWithNewKeys])
+class TableWithSomeHits(Table):
+    """Half of the lookups find their key, some while another request is being logged."""
+
+    @staticmethod
+    def operations(random, _, number):
+        if number == 0 or random.random() < 0.5:
+            return "create", number
+        return "lookup", random.choice((0, -1))
+
+
+@pytest.mark.parametrize("protocol", [ModelledTable, TableWithNewKeys, TableWithSomeHits])
 def test_an_applications_own_error_is_service_even_if_it_is_not_logged(protocol):
-    table = sweep({}, protocol=protocol, nodes=1, replications=2, diagnose=False)
+    table = sweep({}, protocol=protocol, nodes=1, delay="15ms", replications=2, diagnose=False)
 
     assert list(table["availability"]) == [1, 1]
 
