@@ -60,10 +60,15 @@ def default_params(kind: type) -> dict[str, Any]:
     return {name: one[name] for one in tables if isinstance(one, dict) for name in one}
 
 
-def params_of_new_node(kind: type) -> dict[str, Any]:
-    given, params = GIVEN_PARAMS.get({}), {}
+def params_of_class(kind: type, given: Mapping[str, Any]) -> dict[str, Any]:
+    params = {}
     for name, default in default_params(kind).items():
         value = copy_of(given.get(name, default), f"params.{name}")
         # A file has no tuples, and may say 1 for 1.0.
         params[name] = type(default)(value) if type(default) in (tuple, float) else value
+    return params
+
+
+def params_of_new_node(kind: type) -> dict[str, Any]:
+    params = params_of_class(kind, GIVEN_PARAMS.get({}))
     return _WatchedParams(params) if UNREAD_PARAMS.get(None) else params

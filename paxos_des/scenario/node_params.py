@@ -4,8 +4,9 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
-from paxos_des.node.params import default_params
+from paxos_des.node.params import default_params, params_of_class
 from paxos_des.scenario.parse import WrittenAs, reject
 
 _KINDS: tuple[tuple[Any, str], ...] = (
@@ -77,6 +78,18 @@ def check_params(given: Params, classes: Iterable[type]) -> None:
         for default in (one.get(name) for one in declared):
             if default is not None and _kind_of(value) != _kind_of(default):
                 reject(f"params, {name}", value, f"{_kind_of(default)}, like its default")
+
+
+def declaration_of(kind: type, name: str, given: Mapping[str, Any]) -> object:
+    """Return a class attribute that may be written as a function of the class's params."""
+    declared = getattr(kind, name, None)
+    if not callable(declared):
+        return declared
+    try:
+        return declared(params_of_class(kind, given))
+    except Exception as error:
+        message = f"{kind.__name__}.{name}(params) raised {error!r} with the params {dict(given)}"
+        raise ScenarioError(message) from error
 
 
 def _kind_of(value: object) -> str:

@@ -6,6 +6,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from hypothesis import given, settings
 from pages import CONFTEST, ROOT, type_all
 from shell import assert_refuses, in_process
 from sizes import sized
@@ -13,6 +14,8 @@ from sizes import sized
 from paxos_des import Scenario, simulate
 from paxos_des.cli.init import FILES, STARTER
 from paxos_des.search import fuzz
+from paxos_des.search.failures import fault_of
+from paxos_des.testing import scenarios
 
 
 @pytest.fixture(autouse=True)
@@ -73,7 +76,7 @@ def starter(*edits):
 def test_the_starter_is_short_and_passes_the_default_search():
     starter()
 
-    assert Path("multi.py").read_text(encoding="utf-8").count("\n") < 170
+    assert Path("multi.py").read_text(encoding="utf-8").count("\n") < 190
     assert fuzz(protocol="multi.py", seeds=sized(ci=8, full=1_000), jobs=1).verdict == "ok"
 
 
@@ -106,6 +109,56 @@ def test_a_fault_on_the_primary_hits_the_leader_that_learns(seed):
     ]
     crash = [event for event, _ in events].index("crash")
     assert events[crash - 1] == ("learn", events[crash][1])
+
+
+@pytest.mark.parametrize(
+    ("q1", "q2", "sizes"),
+    [
+        (None, None, {3, 4, 5}),
+        (2, 2, {3}),
+        (4, 2, {4, 5}),
+        (None, 2, {3, 4}),
+        (1, 2, {3}),
+    ],
+)
+def test_the_quorums_decide_how_many_acceptors_are_tried(q1, q2, sizes):
+    starter()
+    params, drawn = {"q1": q1, "q2": q2}, set()
+
+    @settings(max_examples=40, database=None, derandomize=True)
+    @given(scenarios(protocol="multi.py", params=params))
+    def collect(scenario):
+        drawn.add(len(scenario.groups["acceptor"]))
+
+    collect()
+
+    assert drawn == sizes
+    usual = Scenario(protocol="multi.py").replace(params=params)
+    assert len(usual.groups["acceptor"]) == min(sizes)
+
+
+@pytest.mark.parametrize(("q1", "q2", "needed"), [(4, 2, 4), (2, 4, 4), (None, 2, 3), (4, None, 4)])
+def test_permanent_faults_leave_enough_acceptors_for_both_phases(q1, q2, needed):
+    starter()
+    keys = {"params": {"q1": q1, "q2": q2}, "acceptors": 5, "requests": 1, "nemesis.until": "50ms"}
+
+    run = simulate("lasting", protocol="multi.py", seed=0, **keys)
+
+    left = [fault for fault in map(fault_of, run.schedule) if fault and fault.kind == "leave"]
+    assert sum(fault.nodes[0].startswith("acceptor") for fault in left) == 5 - needed
+
+
+@pytest.mark.parametrize(("q1", "q2", "size"), [(1, 2, {}), (2, 2, {"acceptors": 4})])
+def test_quorums_that_do_not_overlap_are_found(q1, q2, size):
+    starter()
+    scenario = Scenario.named("own").replace(
+        protocol="multi.py", params={"q1": q1, "q2": q2}, **size
+    )
+
+    found = fuzz(scenario, seeds=60, jobs=1, shrink=False, max_failures=1)
+
+    assert found.verdict == "violated"
+    assert found.bugs[0].failure.check != "liveness"
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,7 @@ def _smaller_groups(scenario: Scenario) -> Iterator[str]:
     failed = set(map(group_of, scenario.failed_names))  # fewer nodes might leave no quorum
     for group, names in scenario.groups.items():
         kind = scenario.definition.kinds.get(group)
-        sizes = declared_sizes(kind) if kind else []
+        sizes = declared_sizes(kind, scenario.params) if kind else []
         size = min((size for size in sizes if size >= RIVALS), default=RIVALS)
         if size < len(names) and group not in failed:
             key = _key_of_size(scenario, group)

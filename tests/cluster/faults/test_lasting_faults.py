@@ -269,10 +269,36 @@ def test_a_protocol_that_needs_all_nodes_is_not_blamed_if_one_is_lost():
     assert simulate(scenario, schedule=[crash]).verdicts["liveness"] == "unknown"
 
 
-@pytest.mark.parametrize("value", [0, 4, -1, "most", 1.5, True, [2], ("node-0",), lambda _: 2])
+@pytest.mark.parametrize("value", [0, 4, -1, "most", 1.5, True, [4], ("node-3",), lambda _: 4])
 def test_a_wrong_number_of_needed_nodes_is_refused(value):
-    with pytest.raises(ScenarioError, match=r"Needs.nodes_needed: expected 'all', or a number fr"):
+    with pytest.raises(ScenarioError, match=r"Needs.nodes_needed: expected 'all', a name"):
         Scenario(protocol=needing(value))
+
+
+def test_a_function_that_raises_is_refused():
+    with pytest.raises(ScenarioError, match=r"Needs.nodes_needed\(params\) raised KeyError"):
+        Scenario(protocol=needing(lambda params: params["quorum"]))
+
+
+@pytest.mark.parametrize(
+    ("needed", "left"), [("node-1", 2), (["node-1", 2], 3), (lambda _: (4, "node-1"), 1)]
+)
+def test_a_named_node_is_never_left_down(needed, left):
+    scenario = with_keys(SHORT, needing(needed, Alone), ["crash"], nodes=5, requests=1)
+
+    found = [left_in(simulate(scenario, seed=seed, record="nothing")) for seed in range(20)]
+
+    assert set(map(len, found)) == {left}
+    assert {name for one in found for name in one} == {"node-0", "node-2", "node-3", "node-4"}
+
+
+def test_a_named_node_still_crashes_for_a_time():
+    keys = {"nemesis.kinds": ["crash"], "nemesis.every": "5ms"}
+    scenario = with_keys(SHORT, needing("node-1"), [], **keys)
+
+    traces = [simulate(scenario, seed=seed).trace for seed in range(6)]
+
+    assert "node-1" in {one["node"] for trace in traces for one in trace if one["event"] == "crash"}
 
 
 def test_the_number_may_come_from_a_later_base_class_or_be_only_a_field():
