@@ -13,9 +13,9 @@ pytestmark = [
     pytest.mark.compare,
     pytest.mark.unbudgeted("release"),
     pytest.mark.usefixtures("project"),
-    in_projects("a7d64a43"),
+    in_projects("a2e2134c"),
 ]
-CORRECTED = ["3661049e9849c838"]  # `lossy` ended before its last timed fault
+CORRECTED = []
 """The digests of runs that were wrong. The changelog must name each correction."""
 
 
@@ -37,5 +37,5 @@ def test_failures_and_their_originals_keep_their_digest():
     failures = [as_failure(saved) for _, saved in saved_failures()]
     failures += [one.original for one in failures if one.original]
 
-    assert len(failures) == 6
+    assert len(failures) == 12
     assert [one.replay().digest for one in failures] == [one.digest for one in failures]

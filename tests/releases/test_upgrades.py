@@ -30,8 +30,8 @@ pytestmark = [
 ]
 LAYOUTS = ("one-file", "two-files", "package", "variant", "hosted")
 WITHOUT_HASHES = "66b47dc7"
-WITH_HASHES = ("a7d64a43", "92f9d0a2", "9f4b1259", "8d1b551b", "9c2dc33c")
-LATEST = "a7d64a43-reach-one-file"
+WITH_HASHES = ("a2e2134c", "a7d64a43", "92f9d0a2", "9f4b1259", "8d1b551b", "9c2dc33c")
+LATEST = "a2e2134c-reach-one-file"
 
 
 def reach_projects(*releases):
@@ -242,11 +242,21 @@ def test_the_failure_of_a_mutant_passes_with_the_correct_protocol():
         assert in_process("replay", saved, "--protocol", "multi-paxos")[0] == 0
 
 
-@in_projects("a7d64a43")
-def test_the_failure_of_the_starter_passes_after_its_fix():
-    Path("forgetful.py").write_bytes(Path("multi.py").read_bytes())
+@pytest.mark.parametrize(
+    ("project", "folder", "code"),
+    [
+        pytest.param("a7d64a43", "starter", "forgetful.py", marks=pytest.mark.quality),
+        ("a2e2134c", "starter", "forgetful.py"),
+        ("a2e2134c", "liveness", "no_failover.py"),
+        ("a2e2134c", "adversary", "lowest.py"),
+    ],
+    indirect=["project"],
+)
+def test_the_failure_of_the_starter_passes_after_its_fix(folder, code):
+    Path(code).write_bytes(Path("multi.py").read_bytes())
+    (file,) = Path(folder).glob("*.json")
 
-    assert replay_failure("starter/proposals-339a196805.json").verdict == "ok"
+    assert replay_failure(file).verdict == "ok"
 
 
 FIXES = {
