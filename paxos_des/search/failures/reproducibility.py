@@ -61,6 +61,25 @@ def why_not_reproducible(request: RunRequest, process: FreshProcess) -> str | No
     return None if repeated is None or repeated.digest == request.run().digest else explain(request)
 
 
+def why_answers_differ(request: RunRequest, *, was_violated: bool) -> str | None:
+    """Ask the adversary of a request again in a new process, as a printed command would. Return
+    None if that gives the same run as here, or a violation if the search has found one.
+    """
+    if ".py:" not in str(request.adversary):  # then no command names it
+        return None
+    with closing(FreshProcess(request.scenario["protocol"])) as process:
+        repeated = process.repeat(request)
+    if repeated is None:
+        return None
+    is_same = bool(repeated.check) if was_violated else repeated.digest == request.run().digest
+    if is_same:
+        return None
+    return (
+        f"the adversary {request.adversary} answers differently for seed {request.seed} in a new "
+        f"process. Likely cause: {_KEPT_STATE}, or {_SET_ORDER}"
+    )
+
+
 def replays_in(process: FreshProcess, failure: Failure) -> bool:
     """Return False if another process runs a failure without its violation. The failure may then
     need state that earlier runs have left in this one.
