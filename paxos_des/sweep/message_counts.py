@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from paxos_des.node.runtime.messages import Redirect, Reply, Request
+from paxos_des.node.runtime.messages import OF_CLIENTS
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 COUNTS = "counts of messages by type"
 """The cell of a stored point. A violated run has none."""
 PREFIX = "messages."
-OF_CLIENTS = (Request, Reply, Redirect)
 _CLIENT = " (client)"
 
 

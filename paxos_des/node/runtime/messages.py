@@ -42,4 +42,11 @@ class Redirect(Message, frozen=True, gc=False):
     primary: NodeId
 
 
-ClientMessage = Reply | Redirect
+class Refusal(Message, frozen=True, gc=False):
+    """Tells a client that the sender has declined this attempt at a request."""
+
+    sequence: int
+
+
+ClientMessage = Reply | Redirect | Refusal
+OF_CLIENTS = (Request, Reply, Redirect, Refusal)

@@ -199,9 +199,10 @@ def acting_on(story: Story, client: str, number: int) -> list[HandlerCall]:
 
 
 def _acts(call: HandlerCall) -> bool:
-    """Return whether a step does more with a request than to answer or redirect its client."""
+    """Return whether a step does more with a request than to respond to its client."""
     sent = {type(one.message) for one in call.outputs if type(one) is SendEvent}
-    is_passed_on = bool(sent - {messages.Reply, messages.Redirect})
-    # A process that only redirects a request still assigns it to a variable.
-    updates = call.state_updates if messages.Redirect in sent else call.updates
+    declines = {messages.Redirect, messages.Refusal}
+    is_passed_on = bool(sent - declines - {messages.Reply})
+    # A process that only declines a request still assigns it to a variable.
+    updates = call.state_updates if sent & declines else call.updates
     return is_passed_on or bool(updates or call.kept)
