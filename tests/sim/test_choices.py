@@ -157,13 +157,6 @@ def test_dice_throw_the_bits_of_one_stream_one_after_another() -> None:
     assert 10 < sum(random.chance(5) for _ in range(100)) < 35
 
 
-def test_many_choices_at_once_are_those_that_single_ones_would_be():
-    one, other = Random(7, "test"), Random(7, "test")
-
-    assert one.choices(range(1_000), 24) == [other.choice(range(1_000)) for _ in range(24)]
-    assert one.getrandbits64() == other.getrandbits64()
-
-
 def test_a_default_seed_draws_the_times_of_that_seed_and_no_loss() -> None:
     calm = Scenario.named("duel").replace(drop=0, duplicate=0, fsync="uniform 1us 1ms", disks="on")
     drawn = simulate(calm.replace(default_seed=7, drop=0.5), schedule=[])

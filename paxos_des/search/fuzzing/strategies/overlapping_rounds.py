@@ -46,8 +46,8 @@ class OverlappingRounds:
     def __init__(self, seed: int) -> None:
         self._random = Random(seed, "overlapping-rounds")
         self._doubles = self._random.chance(3)
-        # By event number. Whoever chooses events in place of this scheduler adds to the first.
-        self.happened: dict[int, EnabledEvent] = {}
+        # By event number.
+        self._happened: dict[int, EnabledEvent] = {}
         self._group: dict[int, Hashable] = {}
         # The phases of which a message has arrived, and the messages and replies that are next.
         self._begun: set[Hashable] = set()
@@ -55,12 +55,12 @@ class OverlappingRounds:
 
     def _origin_of(self, event: EnabledEvent) -> str:
         """Return the node where the round of an event started."""
-        while event.kind in ("deliver", "fsync") and event.parent in self.happened:
-            event = self.happened[event.parent]
+        while event.kind in ("deliver", "fsync") and event.parent in self._happened:
+            event = self._happened[event.parent]
         return event.node
 
     def _group_of(self, event: EnabledEvent) -> Hashable:
-        parent = self.happened.get(event.parent)
+        parent = self._happened.get(event.parent)
         if event.kind == "timer":
             is_periodic = parent is None or parent[1:5] == event[1:5]
             return "other" if is_periodic else "timeout"
@@ -76,7 +76,7 @@ class OverlappingRounds:
         self, events: list[EnabledEvent], may: frozenset[Action]
     ) -> tuple[Action, int] | None:
         place = self._choose(events)
-        self.happened[events[place].number] = events[place]
+        self._happened[events[place].number] = events[place]
         is_doubled = (
             self._doubles
             and "double" in may
