@@ -1,6 +1,6 @@
 """Whoever follows our advice, word for word, gets what it promises.
 
-Advice about a missed deadline is tried in `checks/test_obstacles.py`.
+Advice about a missed deadline is tried in `checks/test_delaying_settings.py`.
 """
 
 import json
