@@ -29,6 +29,9 @@ SINGLE_ONE_IN, FULL_ONE_IN = 5, 16
 """One in so many phases reaches one node, or all nodes. The others reach barely a majority."""
 DOUBLE_ONE_IN = 8
 """One in so many messages is duplicated, in a third of the runs."""
+ANY_EVENT_ONE_IN = 20
+"""One step in this many takes any enabled event. Otherwise a periodic timer would never fire during
+a round, and the mutant `paxos-2009` would never violate agreement."""
 
 
 class OverlappingRounds:
@@ -88,6 +91,8 @@ class OverlappingRounds:
     def _choose(self, events: list[EnabledEvent]) -> int:
         """Return the place of the next event."""
         self._add_new(events)
+        if self._random.chance(ANY_EVENT_ONE_IN):
+            return self._random.randrange(len(events))
         while self._current:
             self._current.remove(number := min(self._current))
             place = bisect_left(events, (number,))

@@ -18,7 +18,7 @@ LEASES = DUEL.replace(reads="lease", phase1="stable", state_machine="kv", max_sl
 BEHAVIOURS = {
     "random-delays": "11da0d8b6b96cf8b",
     "pct": "485132d8e623806d",
-    "coverage-guided": "5c9804445a436522",
+    "coverage-guided": "657b95520e7dafd5",
 }
 """Digests of what the first seeds do. Reports and journals identify failures by strategy and
 seed.
