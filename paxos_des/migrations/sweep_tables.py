@@ -8,6 +8,7 @@ Up to version 6, the numbers of a run are wrong if a client is down. Up to versi
 protocol's `quorum_up` depends on its replies. In version 10, a row with an `early_retry_violation`
 comes from a second run. Up to version 10, `may_hide_outages` needs the provenance.
 Up to version 11, the numbers include the start-up. Version 11 has each run's `found_connections`.
+In version 12, the load may start in step with a timer, and custom metrics include the warm-up.
 
 These are the other additions, by version and the release that first wrote it:
 

@@ -185,10 +185,10 @@ def test_a_protocol_may_rely_on_consecutive_numbers(leader, start):
 
 
 class ReadsAtOnce(Strict):
-    operations = (("put", "x", 1), *[("get", "x")] * 9)
+    operations = (("read", "x", 1), *[("peek", "x")] * 9)  # names mean nothing
 
     def on_request(self, request):
-        if request.operation[0] == "get":
+        if request.operation[0] == "peek":
             self.reply(request)
         else:
             super().on_request(request)
@@ -303,13 +303,13 @@ class Home(Node):
 
 
 class Loading(Node):
-    """Responds with an error at once until it has loaded its data, and then takes 30 ms."""
+    """Refuses at once until it has loaded its data, and then takes 30 ms."""
 
     params: ClassVar = {"until": 3}
 
     def on_request(self, request):
         if self.now < self.params["until"]:
-            self.reply(request, "error: still loading")
+            self.refuse(request)
         else:
             self.env.process(self.serve(request))
 
@@ -343,19 +343,22 @@ class Sluggish(Node):
         self.seen.add(request)
 
 
-class Warming(Node):
-    """Declines at once for 3 s, in words of its own. After that, a write takes 30 ms."""
+class Sleeps(Node):
+    """Falls asleep after 100 ms without a write, and then needs 400 ms to wake up."""
+
+    operations = (("store", 1), ("look",), ("look",))
+    awake_from = awake_until = 0.0
 
     def on_request(self, request):
-        if self.now < 3:
-            self.reply(request, "one moment")
-        else:
-            self.env.process(self.write(request))
+        if request.operation[0] == "store" and self.now > self.awake_until:
+            self.awake_from = self.now + 0.4
+        if request.operation[0] == "store" or self.now < self.awake_until:
+            self.awake_until = max(self.now, self.awake_from) + 0.1
+        self.env.process(self.serve(request))
 
-    def write(self, request):
-        yield self.env.timeout(0.03)
-        self.learned(request.number, request.number)
-        self.reply(request, "done")
+    def serve(self, request):
+        yield self.env.timeout(max(self.awake_from - self.now, 0))
+        self.reply(request)
 
 
 @pytest.mark.parametrize(
@@ -366,9 +369,10 @@ class Warming(Node):
         (Home, {"clients": 3}, 2),
         (Loading, {}, 32),
         (Loading, {"params": {"until": 25}}, 32),
-        (Warming, {}, 32),
+        (Loading, {"params": {"until": 25}, "client_retries": "off"}, 32),
         (Sluggish, {"nodes": 1, "request_timeout": "100ms"}, 2),
         (Strict, {"params": {"start": 30}}, 2),
+        (Strict, {"params": {"start": 30}, "faults": [{"at": "0s", "fail": "node-0"}]}, 2),
         (Sessions, {"clients": 2}, 2),
         (Sessions, {"delay": "200ms"}, 400),
     ],
@@ -379,6 +383,102 @@ def test_an_awkward_start_changes_no_number(protocol, keys, latency_ms):
     point = summarize(table).iloc[0]
     assert (point["availability"], point["latency_p99_us"]) == (1, 1_000 * latency_ms)
     assert point["throughput"] == pytest.approx(50 * keys.get("clients", 1), rel=0.05)
+
+
+def test_a_cluster_that_fell_asleep_during_the_pause_is_woken_before_the_load():
+    table = sweep({}, protocol=Sleeps, nodes=1, delay="1ms", **BRIEF | {"replications": 10})
+
+    first_requests_us = [latencies[:3] for latencies in table["latency_us"]]
+    assert max(map(max, first_requests_us)) == 2_000
+
+
+class Ticks(Node):
+    """Responds to all waiting requests whenever a periodic timer fires."""
+
+    params: ClassVar = {"period": 1.5}
+
+    def on_start(self):
+        self.waiting = []
+        self.on_timer("tick")
+
+    def on_request(self, request):
+        self.waiting.append(request)
+
+    def on_timer(self, timer):
+        while self.waiting:
+            self.reply(self.waiting.pop())
+        self.set_timer(timer, self.params["period"])
+
+
+class Idles(Ticks):
+    """Starts to serve after one period, and then responds at once."""
+
+    def on_request(self, request):
+        if self.now > self.params["period"]:
+            self.reply(request)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "period", "keys"),
+    [
+        (Ticks, 0.25, {}),
+        (Ticks, 1.5, {}),
+        (Ticks, 1.5, {"request_timeout": "100ms"}),
+        (Ticks, 1.5, {"fault_jitter": "1ms"}),
+        (Idles, 8, {}),
+    ],
+)
+def test_the_load_starts_at_any_phase_of_a_periodic_timer(protocol, period, keys):
+    keys = keys | {"params": {"period": period}, "nodes": 1, "horizon": "100ms", "requests": 20}
+    keys |= {"protocol": protocol, "warm_start": "on", "ignore": ["all"]}
+
+    runs = [simulate("steady", seed=seed, **keys) for seed in range(10)]
+
+    quarters = {int(4 * (run.load_started_us / 1e6 % period) / period) for run in runs}
+    assert len(quarters) > 2
+
+
+class Boots(Node):
+    """node-2 needs one other node for a request, and node-1 needs 6 s to boot."""
+
+    params: ClassVar = {"by": "timer"}
+
+    def on_start(self):
+        self.is_ready = self.name != "node-1"
+        if self.params["by"] == "timer" and not self.is_ready:
+            self.set_timer("boot", 6)
+
+    def on_timer(self, _):
+        self.is_ready = True
+
+    def on_request(self, request):
+        if self.name == "node-2":
+            self.send(self.peers if self.params["by"] == "clock" else "node-0", request)
+            self.env.process(self.ask_spare(request))
+
+    def ask_spare(self, request):
+        yield self.env.timeout(0.05)
+        if self.now > 0.5:
+            self.send("node-1", request)
+
+    def on_message(self, sender, request):
+        if self.name == "node-2":
+            self.reply(request)
+        elif self.is_ready or self.now > 6:
+            self.send(sender, request)
+
+
+@pytest.mark.parametrize("by", ["timer", "clock"])
+def test_the_load_waits_for_a_node_that_is_still_booting(by):
+    keys = {"params": {"by": by}, "faults": [{"at": "100ms", "fail": "node-0"}]}
+
+    table = sweep({}, protocol=Boots, **BRIEF | keys)
+
+    assert list(table["availability"]) == [1, 1]
+
+
+def test_nodes_that_have_nothing_to_do_do_not_delay_the_load():
+    assert sweep({}, protocol=Staggered, **BRIEF)["load_started_us"].max() < 10_000_000
 
 
 @pytest.mark.parametrize(
