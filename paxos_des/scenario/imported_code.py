@@ -2,7 +2,6 @@
 
 import marshal
 import sys
-from collections.abc import Iterator
 from contextlib import redirect_stdout, suppress
 from importlib.util import cache_from_source
 from pathlib import Path
@@ -10,6 +9,7 @@ from types import CodeType, FunctionType, ModuleType
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.project_layout import bytes_in
+from paxos_des.support.reachable_code import nested_code
 
 _HEADER_BYTES = 16  # of a bytecode file; see PEP 552
 _RUNNING: set[ModuleType] = set()
@@ -24,7 +24,7 @@ def is_edited(module: ModuleType, file: Path) -> bool:
     except (SyntaxError, ValueError):
         return True
     loaded = {one.__code__ for one in definitions(module) if isinstance(one, FunctionType)}
-    if {one for one in loaded if one.co_filename == module.__file__} - {*_nested(code)}:
+    if {one for one in loaded if one.co_filename == module.__file__} - {*nested_code(code)}:
         return True
     if not sys.dont_write_bytecode:
         with suppress(OSError, EOFError, ValueError):
@@ -46,12 +46,6 @@ def definitions(module: ModuleType) -> list[type | FunctionType]:
             found[id(value)] = value
             values.extend(vars(value).values())
     return list(found.values())
-
-
-def _nested(code: CodeType) -> Iterator[CodeType]:
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from (constant, *_nested(constant))
 
 
 def _changed_settings(module: ModuleType, code: CodeType) -> list[str]:

@@ -1,16 +1,19 @@
-"""Finds the user's files that a protocol may import, and those that another module hides.
+"""Finds the user's files that a protocol imports, and those that another module hides.
 
 Python has one module per name, so a second project's `import messages` gets the first project's.
-A file counts as used if its name is a word on a line with `import`, or a string in a file that
-calls `import_module`. That may include too many files, which at worst causes a needless reload or
-refusal.
 """
 
+import ast
 import re
 import sys
+import warnings
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from functools import lru_cache
+from importlib.util import resolve_name
+from itertools import accumulate
 from pathlib import Path
+from types import ModuleType
 from typing import Any, NamedTuple
 
 from paxos_des.scenario.project_layout import (
@@ -25,7 +28,8 @@ from paxos_des.support.installed import is_installed
 
 CHOSEN: set[tuple[Path, Path]] = set()
 """Each protocol file with the directories that it has put on `sys.path` itself."""
-_IMPORT_LINE = re.compile(r"^[^#\n]*\b(?:import|import_module|__import__)\b.*", re.MULTILINE)
+_MODULE = re.compile(r"(?!paxos_des\b)\w+(\.\w+)*")
+_DYNAMIC = ("import_module", "__import__")
 
 
 class Hidden(NamedTuple):
@@ -45,51 +49,61 @@ class Hidden(NamedTuple):
 
 
 def used_files(file: Path, root: Path) -> dict[str, Path]:
-    """Return, by module name, the user's files that a file may import, directly or not. Of two
-    files with one name, that in `root` counts, or else the nearer one.
+    """Return, by module name, the user's files that a file imports, directly or not, now or in a
+    function. Of two files with one name, that in `root` counts, or else the nearer one.
     """
     folders = [Path(entry).resolve() for entry in sys.path if not is_installed(f"{entry}/")]
     folders.sort(key=lambda folder: ((file, folder) not in CHOSEN, -_nearness(folder, file)))
-    unused = [one for folder in dict.fromkeys((root, *folders)) for one in _modules_in(folder)]
-    tops, words = _words_in(file)
-    tops.update(file.relative_to(root).parent.parts[:1])  # its own package
-    words.update(file.relative_to(root).with_suffix("").parts)
-    used: dict[str, Path] = {}
-    while named := [one for one in unused if one[1].name in (words if "." in one[0] else tops)]:
-        for name, path in named:
-            unused.remove((name, path))
-            unused += _modules_in(path, f"{name}.")
-            if name not in used and (source := module_file(path)):
-                used[name] = source
-                more_tops, more_words = _words_in(source)
-                tops, words = tops | more_tops, words | more_words
-    return used
+    package = ".".join(file.relative_to(root).parent.parts)
+    names = [f"{package}.{file.stem}", *_imports_of(file, package)]  # its package is imported too
+    found: dict[str, Path | None] = {}
+    for imported in names:  # the list grows
+        for name in accumulate(imported.split("."), "{}.{}".format):
+            if name in found or not _MODULE.fullmatch(name):
+                continue
+            paths = (folder.joinpath(*name.split(".")) for folder in (root, *folders))
+            source = found[name] = next(filter(None, map(module_file, paths)), None)
+            if source is not None:
+                package = name if source.stem == "__init__" else name.rpartition(".")[0]
+                names += _imports_of(source, package)
+    return {name: source for name, source in found.items() if source}
 
 
-def files_in_use(file: Path, root: Path) -> dict[str, Path]:
-    """Return the `used_files`, except those that are named only by files that were not imported."""
-    used = used_files(file, root)
-    imported = [file, *(one for name, one in used.items() if name in sys.modules)]
-    tops = {word for one in imported for word in _words_in(one)[0]}
-    tops.update(file.relative_to(root).parent.parts[:1])  # its own package
-    return {name: one for name, one in used.items() if name.partition(".")[0] in tops}
+def _imports_of(file: Path, package: str) -> Iterator[str]:
+    """Yield the names that a file imports, except under an `if` that its module has skipped."""
+    for name, variable in _import_statements(bytes_in(file)):
+        modules = sys.modules.copy().values() if variable else ()
+        spaces = (vars(module) for module in modules if type(module) is ModuleType)
+        has_run = [variable in space for space in spaces if space.get("__file__") == str(file)]
+        is_adapter = not package and name.partition(".")[0] == file.stem  # it means the library
+        if (any(has_run) or not has_run) and not is_adapter:
+            with suppress(ImportError):  # a relative import outside of a package
+                yield resolve_name(name, package)
 
 
-def _modules_in(folder: Path, package: str = "") -> list[tuple[str, Path]]:
-    """Return the name and the path, without a suffix, of all that may be a module in a folder."""
-    stems = {path.name.removesuffix(".py") for path in folder.glob("*")} - {"paxos_des", "__init__"}
-    return [(package + stem, folder / stem) for stem in stems if stem.isidentifier()]
-
-
-def _words_in(file: Path) -> tuple[set[str], set[str]]:
-    """Return the words in a file that may name a top-level module, and all its words."""
-    text = re.sub(r"\\\r?\n", " ", bytes_in(file).decode(errors="replace"))
-    tops = set(re.findall(r"(?<![\w.])\w+", " ".join(_IMPORT_LINE.findall(text))))
-    if "import_module" in text or "__import__" in text:
-        tops.update(re.findall(r"""["'](\w+)["'.]""", text))
-    if not file.with_name("__init__.py").exists():
-        tops.discard(file.stem)  # an adapter may import a library of its own name
-    return tops, set(re.findall(r"\w+", text))
+@lru_cache(maxsize=256)
+def _import_statements(source: bytes) -> list[tuple[str, str]]:
+    """Return each imported name; if it is directly under a top-level `if`, with its variable."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            tree = ast.parse(source)
+    except (SyntaxError, ValueError, RecursionError):  # its import will say so
+        return [(name.decode(), "") for name in re.findall(rb"(?m)^(?:from|import) (\w+)", source)]
+    optional = {line for top in tree.body if isinstance(top, ast.If) for line in top.body}
+    found = []
+    for node in ast.walk(tree):
+        match node:
+            case ast.Import(aliases) | ast.ImportFrom(_, aliases):
+                module = "." * getattr(node, "level", 0) + (getattr(node, "module", "") or "")
+                for alias in aliases:
+                    name = f"{module}.{alias.name}" if module.strip(".") else module + alias.name
+                    variable = alias.asname or alias.name.partition(".")[0].strip("*")
+                    found.append((name, variable if node in optional else ""))
+            case ast.Call(ast.Name(call) | ast.Attribute(_, call), [what, *_]) if call in _DYNAMIC:
+                scope = what if isinstance(what, ast.Constant) else tree  # it may be any string
+                values = (getattr(one, "value", None) for one in ast.walk(scope))
+                found += [(one.rstrip("."), "") for one in values if type(one) is str]
+    return found
 
 
 def _nearness(folder: Path, file: Path) -> int:
@@ -114,10 +128,13 @@ def hidden_files(file: Path, root: Path) -> Iterator[Hidden]:
     """Yield the used files in whose place Python imports a library or another project's file."""
     used, package = used_files(file, root), file.relative_to(root).parent.parts
     own_files = {file, *(own.resolve() for own in used.values())}
+    imports = {name for own in own_files for name, _ in _import_statements(bytes_in(own))}
     is_regular = package and (root / package[0] / "__init__.py").exists()
-    if is_regular and not any(package[0] in _words_in(own)[0] for own in own_files):
+    if is_regular and not any(name.split(".")[0] == package[0] for name in imports):
         # Relative imports stay within the package, whatever has taken its name.
         used = {name: own for name, own in used.items() if name.split(".")[0] != package[0]}
+    homes = (root_of(name, own) / name.split(".")[0] for name, own in used.items())
+    is_script = not any(map(file.is_relative_to, homes))  # a package needs no `__init__.py`
     path = [Path(entry).resolve() for entry in sys.path]
     for name, own in used.items():
         found = imported_file(name)
@@ -125,7 +142,8 @@ def hidden_files(file: Path, root: Path) -> Iterator[Hidden]:
             continue
         ours, theirs = root_of(name, own), root_of(name, found)
         if is_installed(str(found)):  # in a package, an absolute import means the library
-            is_hidden = ours == root and (not package or name.split(".")[0] == package[0])
+            is_hidden = ours == root and (is_script or name.split(".")[0] in package[:1])
+            is_hidden &= (name, "") not in _import_statements(bytes_in(own))  # it wraps the library
         elif root in (ours, theirs) or (file, ours) in CHOSEN:
             is_hidden = theirs != root
         elif ours == file.parent and ".".join((*package, name)) in sys.modules:

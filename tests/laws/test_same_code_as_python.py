@@ -418,3 +418,59 @@ def test_a_function_that_autoreload_has_patched_counts_as_new_code():
     assert edited == first
     assert first[0] != patched[0] == "violated"
     assert patched[1] != first[1]
+
+
+NOT_IMPORTS = [
+    '"""To plot the results, import them in html form."""',
+    "from os import path as html",
+    "from simpy import events; html = 'import html'",
+    "from typing import TYPE_CHECKING\nif TYPE_CHECKING:\n    import html",
+    "if __name__ == '__main__':\n    from html import escape",
+    "import importlib; importlib.import_module('os'); FORMAT = 'html'",
+    "import kit.html\nfrom kit import html",
+]
+
+
+@pytest.mark.parametrize("text", NOT_IMPORTS)
+def test_a_neighbour_that_is_not_imported_is_not_hidden(text):
+    write("html.py", "raise AssertionError")
+    write("kit/html.py")
+    write("solo.py", text + CODES["violated"])
+
+    assert outcome("solo.py") == ("violated", [])
+
+
+@pytest.mark.parametrize("text", ["if True:\n    import html", "if True:\n    from html import *"])
+def test_a_conditional_import_that_has_run_is_guarded(text):
+    write("html.py", "TITLE = 1")
+    write("solo.py", text + CODES["ok"])
+
+    with pytest.raises(InputError, match="import html gets"):
+        outcome("solo.py")
+
+
+@pytest.mark.parametrize(
+    ("imports", "neighbour"), [("from kit import types", "LEVEL = 1"), ("", "import logging")]
+)
+def test_a_module_of_a_package_without_init_hides_no_library(imports, neighbour):
+    write("kit/types.py")
+    write("kit/logging.py", neighbour)
+    write("kit/solo.py", f"import logging\n{imports}\nlogging.getLogger(){CODES['violated']}")
+
+    assert outcome("kit/solo.py") == ("violated", [])
+
+
+def test_a_callback_keeps_the_code_of_its_run():
+    write("solo.py", CODES["ok"])
+    classes = []
+
+    def edit(cluster):
+        write("solo.py", CODES["violated"])
+        classes.extend(
+            (*cluster.protocol.classes, *Scenario(protocol="solo.py").definition.classes)
+        )
+
+    simulate(Scenario(protocol="solo.py", requests=1), extend=edit)
+
+    assert classes[0] is classes[1]
+    assert outcome("solo.py") == ("violated", [])
