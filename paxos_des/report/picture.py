@@ -52,7 +52,7 @@ def picture_of(
         if told.story is not None:
             overview, violation = told.story.overview, told.story.run.first_violation
     if overview is None:
-        overview = Overview(run.scenario.node_names, run.trace, run.stats.simulated_us)
+        overview = Overview(run.scenario.node_names, run.trace, run.ended_us)
     drawing = Drawing(steps.width) if steps else Drawing()
     drawing.paragraph(title or title_of(run))
     if told is not None:

@@ -65,7 +65,7 @@ class _TestOracle(Oracle):
     def __init__(self, run: Run, failing_run: FailingRun, budget: WorkBudget) -> None:
         self._found, self._failing_run = run, failing_run
         placeholder = Failure(
-            scenario=run.scenario, schedule=run.schedule, time_us=run.stats.simulated_us,
+            scenario=run.scenario, schedule=run.schedule, time_us=run.ended_us,
             check=NoErrors.name, message="", digest="",
         )  # fmt: skip
         super().__init__(placeholder, seconds_max=min(SECONDS_MAX, budget.shrinking_s))
@@ -96,4 +96,4 @@ class _TestOracle(Oracle):
             return None
         if not all(is_dead(run, one) for one in run._violations if is_stall(run.scenario, one)):
             return None
-        return replace(possible, at_us=run.stats.simulated_us)
+        return replace(possible, at_us=run.ended_us)

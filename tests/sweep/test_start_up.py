@@ -618,7 +618,7 @@ def test_all_faults_count_from_the_start_of_the_load():
     changes = [one for one in run.trace if one["event"] in ("fail", "heal")]
     failed_us, healed_us, triggered_us = (one["time_us"] - run.load_started_us for one in changes)
     assert (failed_us, healed_us, 100_000 < triggered_us < 140_000) == (50_000, 70_000, True)
-    assert run.stats.simulated_us == run.load_started_us + 300_000
+    assert (run.stats.simulated_us, run.ended_us) == (300_000, run.load_started_us + 300_000)
 
 
 def test_messages_are_lost_by_chance_only_after_the_warm_up():
@@ -633,7 +633,7 @@ def test_a_job_waits_for_a_fault_after_its_last_request():
 
     run = simulate("steady", warm_start="on", stop_when="answered", **keys)
 
-    assert run.stats.simulated_us >= run.load_started_us + 2_000_000
+    assert run.stats.simulated_us >= 2_000_000
 
 
 def test_a_scenario_with_fast_timers_has_a_short_warm_up():
@@ -649,6 +649,24 @@ def test_messages_per_command_leave_out_the_warm_up():
     (row,) = sweep({}, replications=1, requests=10, acceptors=5).itertuples()
 
     assert (row.chosen, row.messages) == (7, 7 * 15)
+
+
+@pytest.mark.parametrize("keys", [{}, {"protocol": Elects}], ids=["paxos", "custom"])
+def test_custom_metrics_see_what_the_table_sees(keys):
+    metrics = {
+        "sent": lambda run: run.stats.messages["Reply"],
+        "lasted_us": lambda run: run.stats.simulated_us,
+        "worst_us": lambda run: max(run.stats.reply_us),
+        "answers": lambda run: run.stats.answered,
+        "asked": lambda run: len(run.requests()),
+    }
+
+    table = sweep({}, metrics=metrics, requests=12, **BRIEF | keys)
+
+    assert list(table["sent"]) == list(table["messages.Reply"])
+    assert list(table["lasted_us"]) == list(table["simulated_us"])
+    assert list(table["worst_us"]) == [max(latencies) for latencies in table["latency_us"]]
+    assert list(table["answers"]) == list(table["asked"]) == list(table["measured_requests"])
 
 
 class NeedsHeartbeats(Node):
