@@ -1,5 +1,7 @@
 """Recognises and describes the trace entries of `PromiseMade` and `VoteCast`."""
 
+from collections.abc import Collection
+
 from paxos_des.checks.values import describe_ballot
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.value_text import Text, format_value
@@ -15,6 +17,12 @@ def report_in(entry: Entry) -> Entry | None:
         case {"type": "VoteCast", "ballot": _, "ballot_rank": list(), "slot": _, "value": _}:
             return report
     return None
+
+
+def is_quorum(names: Collection[str], vote: Entry, acceptors: Collection[str]) -> bool:
+    """Return whether the votes of these nodes choose a value, by the terms of one of the votes."""
+    voters = vote.get("voters") or acceptors
+    return sum(name in voters for name in names) >= (vote.get("quorum") or len(voters) // 2 + 1)
 
 
 def describe_report(report: Entry) -> Text:

@@ -43,13 +43,13 @@ def broken(run):
     return {name for name in VOTING_CHECKS if run.verdicts.get(name) == "violated"}
 
 
-def breaches(history, size, quorum):
-    """Return the rules that the last step breaks, by trying every quorum."""
+def breaches(history, members, quorum):
+    """Return the rules that the last step breaks, by trying every quorum of its slot."""
     node, step = history[-1]
     slot = step[0] if type(step) is tuple else step.slot
     reports = [(by, it) for by, it in history if type(it) is not tuple and it.slot in (None, slot)]
     votes = {(by, it.ballot, it.value) for by, it in reports if type(it) is VoteCast}
-    quorums = list(combinations(range(size), quorum))
+    quorums = list(combinations(members, quorum or len(members) // 2 + 1))
 
     def bound(acceptor):
         return max((it.ballot for by, it in reports if by == acceptor), default=-1)
@@ -69,7 +69,7 @@ def breaches(history, size, quorum):
     }:
         return found
     for _, ballot, value in votes:
-        free = [by for by in range(size) if bound(by) <= ballot]
+        free = [by for by in members if bound(by) <= ballot]
         if value != step.value and ballot == step.ballot:
             found.add("ballots")
         if value != step.value and ballot < step.ballot and has_quorum(ballot, value, free):
@@ -86,20 +86,25 @@ def breaches(history, size, quorum):
     return found
 
 
-def test_generated_histories_break_exactly_the_rules_of_the_specification():
+@pytest.mark.parametrize("has_voters", [False, True])
+def test_generated_histories_break_exactly_the_rules_of_the_specification(has_voters):
     seen = set()
     for seed in range(sized(ci=300, full=10_000)):
         random = Random(seed)  # noqa: S311
         size = random.choice((3, 4, 5))
-        stated = random.choice((None, random.randint(1, size)))
+        members = [range(size)] * 2  # of each slot
+        if has_voters:
+            members = [random.sample(range(size), random.randint(1, size)) for _ in members]
+        stated = random.choice((None, random.randint(1, min(map(len, members)))))
         history, expected = [(0, PromiseMade(0, 9)), (0, VoteCast(9, 0, "a", stated))], set()
         while len(history) < 30 and not expected:
             slot, value = random.randrange(2), random.choice("ab")
             ballot = len(history) // 8 + random.randrange(2)
-            vote = VoteCast(slot, ballot, value, stated)
+            voters = {f"node-{number}" for number in members[slot]} if has_voters else None
+            vote = VoteCast(slot, ballot, value, stated, voters)
             steps = PromiseMade(ballot, random.choice((None, slot))), vote, vote, (slot, value)
             history.append((random.randrange(size), random.choice(steps)))
-            expected = breaches(history, size, stated or size // 2 + 1)
+            expected = breaches(history, members[slot], stated)
             if expected and random.random() < 0.9:
                 history, expected = history[:-1], set()
 
@@ -113,7 +118,13 @@ def test_generated_histories_break_exactly_the_rules_of_the_specification():
 
 X, Y = VoteCast(0, 1, "x"), VoteCast(0, 2, "y")
 ONE, TWO = PromiseMade(1), PromiseMade(2)
+FIRST, LAST = VoteCast(0, 1, "x", voters=["node-0"]), VoteCast(0, 2, "y", voters=["node-2"])
 HISTORIES = {
+    "quorum of the voters": (None, [(0, FIRST), (1, (0, "x"))]),
+    "vote of an outsider": ("learned-chosen", [(1, FIRST), (2, FIRST), (1, (0, "x"))]),
+    "two sets of voters": ("ballots", [(0, FIRST), (1, X)]),
+    "chosen by earlier voters": ("proposals", [(0, FIRST), (2, LAST)]),
+    "earlier voters have promised": (None, [(1, FIRST), (0, TWO), (2, LAST)]),
     "promise falls": ("promises", [(0, TWO), (0, ONE)]),
     "vote below promise": ("promises", [(0, TWO), (0, X)]),
     "vote below vote": ("promises", [(0, Y), (0, X)]),
@@ -159,7 +170,7 @@ class Ballot:
 
 
 def test_ranks_sort_like_ballots_with_a_custom_order():
-    random, recorder = Random(0), VoteRecorder(3)  # noqa: S311
+    random, recorder = Random(0), VoteRecorder(())  # noqa: S311
     ballots = [Ballot(random.choice("abc"), random.randrange(40)) for _ in range(150)]
     ranks = [recorder.record(PromiseMade(ballot)).ballot_rank for ballot in ballots]
 
@@ -199,8 +210,14 @@ def test_safety_skips_the_rules():
         (VoteCast(0, 1, object()), "VoteCast.value"),
         (VoteCast(0, 1, "x", quorum=0), "VoteCast.quorum"),
         (VoteCast(0, 1, "x", quorum=4), "VoteCast.quorum"),
+        (VoteCast(0, 1, "x", quorum=2, voters=["node-0"]), "VoteCast.quorum"),
+        (VoteCast(0, 1, "x", voters=["node-0", "node-3"]), "VoteCast.voters"),
+        (VoteCast(0, 1, "x", voters="node-0"), "VoteCast.voters"),
+        (VoteCast(0, 1, "x", voters=[["node-0"]]), "VoteCast.voters"),
+        (VoteCast(0, 1, "x", voters=()), "VoteCast.voters"),
+        (VoteCast(0, 1, "x", voters=3), "VoteCast.voters"),
     ],
-    ids=range(8),
+    ids=range(14),
 )
 def test_a_malformed_report_is_an_error_at_the_users_line(report, field):
     violation = play((0, ONE), (0, report)).first_violation

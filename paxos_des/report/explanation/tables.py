@@ -73,7 +73,8 @@ def rounds_table(story: Story, values: SlotValues | None = None) -> list[str]:
     if evidence and voted:  # promises below every vote say nothing
         every = list(dropwhile(lambda label: label not in voted | needed, every))
     labels = _shown_rounds(every, chosen, needed)
-    voters = reader.acceptors or sorted({node for _, node in cells}, key=index_of)
+    involved = sorted({node for _, node in cells} | table.voters, key=index_of)
+    voters = involved if table.voters or not reader.acceptors else reader.acceptors
     title = describe_slot(slot)
     label_width = max(_LABEL, *(len(label) + 2 for label in (title, *labels)))
     texts = {

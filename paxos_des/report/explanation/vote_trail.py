@@ -29,7 +29,7 @@ from paxos_des.report.snapshots import is_same, is_variable, own_name
 from paxos_des.report.steps.handler_calls import START, HandlerCall
 from paxos_des.report.story.reader import as_value
 from paxos_des.report.story.story import Story
-from paxos_des.report.vote_words import report_in
+from paxos_des.report.vote_words import is_quorum, report_in
 from paxos_des.report.wording import Entry
 from paxos_des.sim.events import SendEvent
 from paxos_des.sim.link_words import join_names
@@ -251,7 +251,7 @@ def missing_quorum(story: Story, learned: Entry) -> Trail | None:
         if value_key(vote["value"]) == value_key(learned["value"]):
             votes = ballots.setdefault(describe_ballot(vote["ballot"]), {})
             votes.setdefault(entry["node"], entry["index"])
-            if len(votes) >= (vote.get("quorum") or len(story.reader.acceptors) // 2 + 1):
+            if is_quorum(votes, vote, story.reader.acceptors):
                 return None
     if call is None:
         return None

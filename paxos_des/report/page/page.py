@@ -345,7 +345,8 @@ class _Encoder:
         table = story.tables[slot]
         order = round_order if slot is None else story.reader.round_order
         rounds = {cell[1] for cell in table.cells}
-        columns = {cell[2] for cell in table.cells} | set(() if slot is None else self.voters)
+        voters = () if slot is None else table.voters or self.voters
+        columns = {cell[2] for cell in table.cells}.union(voters)
         rows = {name: row for row, name in enumerate(sorted(sorted(rounds), key=order))}
         return {
             "rounds": list(rows),

@@ -12,7 +12,7 @@ from paxos_des.node.runtime.logs import describe_slot, log_and_index, slot_from_
 from paxos_des.node.values.equality import value_key
 from paxos_des.report.story.reader import Reader
 from paxos_des.report.value_text import format_value
-from paxos_des.report.vote_words import describe_report, report_in
+from paxos_des.report.vote_words import describe_report, is_quorum, report_in
 from paxos_des.report.wording import Entry
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.link_words import join_names
@@ -43,9 +43,10 @@ class VoteReader(Reader):
 
     def promises_for(self, slot: Any, last_row: int) -> Iterator[tuple[int, str, NodeId]]:
         scopes = None, slot, log_and_index(slot)[0]
+        voters = self.tables[slot].voters or self.acceptors
         nearest_first = sorted(self._promises, key=lambda it: (it[0] > last_row, -it[0]))
         for row, scope, ballot, node in nearest_first:
-            if scope in scopes:
+            if scope in scopes and node in voters:
                 yield row, ballot, node
 
     def _read_emitted(self, row: int, entry: Entry, text: str) -> None:
@@ -76,11 +77,13 @@ class VoteReader(Reader):
         self.slots[slot].append(row)
         if node in voters:
             return
+        was_chosen = is_quorum(voters, entry["what"], self.acceptors)
         voters.append(node)
         self.decided.append((slot, value))
         table = self.tables[slot]
         table.cells.append((row, label, node, "vote", value))
-        if len(voters) != (entry["what"].get("quorum") or len(self.acceptors) // 2 + 1):
+        table.voters.update(entry["what"].get("voters", ()))
+        if was_chosen or not is_quorum(voters, entry["what"], self.acceptors):
             return
         before = [value_key(other) for _, _, other in table.chosen]
         table.chosen.append((row, label, value))
