@@ -11,7 +11,9 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import LostWriteWarning, Node, Scenario, simulate
+from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure, fuzz, replay_failure
+from paxos_des.sweep import sweep
 from paxos_des.testing import assert_safe, runs
 
 
@@ -99,10 +101,46 @@ def test_the_check_changes_no_digest_and_a_saved_trace_has_its_verdict(protocol,
     assert checked["verdicts"]["lost-write"] == run.verdicts["lost-write"] == expected
 
 
-def test_a_run_that_cannot_be_repeated_is_unknown():
-    run = simulate(scenario(Postpones), extend=lambda _: None)
+def crash_at(time_us, cluster):
+    yield cluster.env.timeout(time_us)
+    cluster.machines["node-0"].crash()
 
-    assert "may have ended too early" in run.reasons["lost-write"]
+
+def add_crash(cluster):
+    cluster.env.process(crash_at(500_000, cluster))
+
+
+@pytest.mark.parametrize(
+    ("protocol", "extend", "verdict"),
+    [
+        (Server, lambda _: None, "violated"),
+        (Postpones, lambda _: None, "ok"),
+        (Postpones, add_crash, "violated"),
+    ],
+)
+def test_the_longer_run_is_extended_too(protocol, extend, verdict):
+    run = simulate(scenario(protocol, disks="on", grace_period="1s"), extend=extend)
+
+    assert run.verdicts["lost-write"] == verdict
+    assert [one["event"] for one in run.trace].count("crash") == (extend is add_crash)
+
+
+def test_a_sweep_with_extend_finds_a_lost_write():
+    table = sweep({}, scenario(horizon="2s"), extend=lambda _: None, replications=1, warm_up="0s")
+
+    assert list(table["violation"]) == ["lost-write"]
+
+
+@pytest.mark.parametrize("second_call", [lambda _: None, lambda _: 1 / 0])
+def test_a_lost_write_does_not_pass_if_extend_acts_only_once(second_call):
+    calls = [second_call, add_crash]
+    postpones = scenario(Postpones, disks="on", grace_period="1s")
+
+    run = simulate(postpones, extend=lambda cluster: calls.pop()(cluster))
+
+    assert run.verdicts["lost-write"] == "unknown"
+    with pytest.raises(NotSimulatedError, match="extend"):
+        assert_safe(run)
 
 
 class Coalesces(Node):
