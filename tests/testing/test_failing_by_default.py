@@ -139,17 +139,31 @@ def test_a_violated_safety_check_fails_a_test_that_only_compares_histories():
 
 
 @pytest.mark.parametrize("name", ["verdict", "verdicts", "ok", "violations", "first_violation"])
-def test_a_test_that_reads_the_verdict_judges_violations_itself(name):
+def test_reading_the_verdict_waives_no_violation(name):
+    with pytest.raises(SafetyViolation):
+        check(runs("own", protocol=WrongResults, **CALM), lambda run: getattr(run, name))
+
+
+@pytest.mark.parametrize("waived", [["linearizability"], "linearizability", "all"])
+def test_a_test_judges_the_checks_that_it_may_violate_itself(waived):
     seen = []
 
-    check(runs("own", protocol=WrongResults, **CALM), lambda run: seen.append(getattr(run, name)))
+    check(runs("own", protocol=WrongResults, may_violate=waived, **CALM), seen.append)
 
-    assert len(seen) == 3
+    assert [run.verdict for run in seen] == ["violated"] * 3
 
 
-def test_reading_the_trace_is_not_reading_the_verdict():
-    with pytest.raises(SafetyViolation):
-        check(runs("own", protocol=WrongResults, **CALM), lambda run: run.trace)
+def test_other_checks_than_those_that_it_may_violate_fail_a_test():
+    with pytest.raises(SafetyViolation, match="linearizability"):
+        check(runs("own", protocol=WrongResults, may_violate=["agreement"], **CALM))
+
+
+def test_a_test_may_catch_the_error_of_an_assertion():
+    def expect_violation(run):
+        with pytest.raises(SafetyViolation):
+            assert_safe(run)
+
+    check(runs("own", protocol=WrongResults, **CALM), expect_violation)
 
 
 def test_a_check_that_is_not_selected_fails_no_test():
