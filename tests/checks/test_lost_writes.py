@@ -131,12 +131,13 @@ def test_a_sweep_with_extend_finds_a_lost_write():
     assert list(table["violation"]) == ["lost-write"]
 
 
+@pytest.mark.usefixtures("nothing_waived")
 @pytest.mark.parametrize("second_call", [lambda _: None, lambda _: 1 / 0])
 def test_a_lost_write_does_not_pass_if_extend_acts_only_once(second_call):
     calls = [second_call, add_crash]
     postpones = scenario(Postpones, disks="on", grace_period="1s")
 
-    run = simulate(postpones, extend=lambda cluster: calls.pop()(cluster))
+    run = simulate(postpones, extend=lambda cluster: calls.pop()(cluster))  # noqa: PLW0108
 
     assert run.verdicts["lost-write"] == "unknown"
     with pytest.raises(NotSimulatedError, match="extend"):
