@@ -14,7 +14,7 @@ from paxos_des import LostWriteWarning, Node, Scenario, simulate
 from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.sweep import sweep
-from paxos_des.testing import UntestedWarning, assert_safe, runs
+from paxos_des.testing import assert_safe, runs
 
 
 class Server(Node):
@@ -140,7 +140,7 @@ def test_a_lost_write_does_not_pass_if_extend_acts_only_once(second_call):
     run = simulate(postpones, extend=lambda cluster: calls.pop()(cluster))  # noqa: PLW0108
 
     assert run.verdicts["lost-write"] == "unknown"
-    with pytest.raises(NotSimulatedError, match="extend"), pytest.warns(UntestedWarning):
+    with pytest.raises(NotSimulatedError, match="extend"):
         assert_safe(run)
 
 

@@ -160,6 +160,14 @@ def test_a_run_and_its_saved_trace_get_the_same_verdict(name, tmp_path):
     ]
 
 
+@pytest.mark.parametrize("vote", [X, FIRST])
+def test_only_a_trace_with_voters_needs_the_new_version(vote):
+    trace = play((0, vote)).trace
+
+    (emitted,) = (entry["what"] for entry in trace if entry["event"] == "emit")
+    assert ("voters" in emitted) == (trace.header.version == 6) == (vote is FIRST)
+
+
 @dataclass(frozen=True)
 class Ballot:
     owner: str
