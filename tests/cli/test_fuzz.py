@@ -71,7 +71,7 @@ def test_it_prints_one_json_document(tmp_path: Path) -> None:
 
     document: dict[str, Any] = json.loads(printed)
     assert code == 1
-    assert complaint.startswith("seed 0: promises is violated (")
+    assert complaint.startswith("seed 0: promises is violated\n")
     assert set(document) >= KEYS
     assert document["schedules"] == document["ok"] + document["violated"] + document["unknown"]
     (failure,) = document["failures"][:1]
@@ -139,8 +139,8 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
     assert printed.count("\nunshrunk ") == 1
     (command,) = re.findall(r"^inspect +paxos-des (.*)$", printed, re.MULTILINE)
     assert in_process(*shlex.split(command))[1].startswith("agreement is violated")
-    found, smaller, end = complaint.splitlines()
-    assert found.startswith("seed 0: agreement is violated (")
+    told, found, smaller, end = complaint.splitlines()
+    assert told == "seed 0: agreement is violated"
     assert smaller.startswith("seed 0: shrunk to ")
     assert end == "paxos-des: interrupted"
     for line in (found, smaller):

@@ -31,7 +31,7 @@ SCENARIO = Scenario(protocol=Selfish, nodes=2, requests=0, horizon="50ms")
 def quick_tools(tmp_path, monkeypatch, no_fresh_process):  # noqa: ARG001 - a fixture
     """Run the tools in an empty directory, without shrinking, and with placeholders for pages."""
 
-    def save_page(failure, file, _told=None):
+    def save_page(failure, file, *_):
         return bool(file.with_suffix(".html").write_text(PAGE_START + failure.digest))
 
     monkeypatch.chdir(tmp_path)

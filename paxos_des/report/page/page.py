@@ -18,7 +18,7 @@ hold a lot of data. For the rest, it gives the `show --step` command.
 import re
 from base64 import b64encode
 from bisect import insort
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from gzip import compress
 from html import escape
@@ -111,10 +111,15 @@ def explanation_for_page(run: Run) -> Explanation | None:
     return None if story is None else explanation_of(run, story)
 
 
-def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> bool:
+def save_page(
+    failure: Failure,
+    file: Path,
+    told: Explanation | None = None,
+    on_error: Callable[[BaseException], object] = bool,
+) -> bool:
     """Write the page of a failure beside its file; return whether that was possible, and in time. A
     page that cannot be made is no reason to lose what was found. `told` comes from
-    `explanation_for_page`.
+    `explanation_for_page`, and `on_error` gets the reason for a missing page.
     """
     if failure.violation.runaway not in (None, "handler_cpu_limit"):
         return False  # drawing a storm or a huge value takes longer than finding it
@@ -126,6 +131,7 @@ def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> 
         write_text(file.with_suffix(".html"), page_of(run, None, command, told, inspect))
     except (Exception, TimeIsUp) as error:  # noqa: BLE001 - see above
         raise_if_from_outside(error)
+        on_error(error)
         return False
     return True
 

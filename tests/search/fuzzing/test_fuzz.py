@@ -119,8 +119,9 @@ def test_a_failure_is_told_at_once_and_when_it_is_shrunk(
     )
 
     (bug,) = report.bugs
-    found, saved, shrunk = order
-    assert found.startswith("seed 5: agreement is violated (")
+    told, found, saved, shrunk = order
+    assert told == "seed 5: agreement is violated"
+    assert "not-shrunk" in found
     assert saved == f"saved agreement as {bug.report.file}"
     assert shrunk.startswith(f"seed 5: shrunk to {len(bug.failure.schedule)} overrides (")
     assert (progress[-1].schedules, progress[-1].failures) == (100, 1)
