@@ -5,10 +5,10 @@ from typing import Any
 
 from paxos_des.migrations.first_failures import translate_failure
 from paxos_des.migrations.first_scenarios import is_old_scenario
-from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, keeps_connections, rules_of
+from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, rules_of
+from paxos_des.migrations.saved_clients import EARLY_RETRY_US
 
-EARLY_RETRY_US = 100_000
-"""With this `request_timeout`, a client retries as soon as it did then."""
+_WITH_TWO_ROUNDS = 6
 _LAST_WITH_EARLY_RETRIES = 5
 _EARLY_RETRIES = {"early_retries": "on", "request_timeout": "2s", "client_retries": "on"}
 """With these defaults, a custom protocol's sticky client retried its first requests early."""
@@ -18,6 +18,9 @@ def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any
     """Return a failure in today's form. Before version 6, it may have a `core`, which is unused."""
     if is_old_scenario(document["scenario"]):
         document = translate_failure(document, where)
+    keys = document["scenario"]
+    if document.get("version") == _WITH_TWO_ROUNDS and keys.get("warm_start") == "on":
+        document = {**document, "scenario": {**keys, "saved_start": "two-rounds"}}
     return {key: value for key, value in document.items() if key != "core"}
 
 
@@ -27,8 +30,7 @@ def rules_of_failure(keys: Mapping[str, Any], version: object, violated_us: int)
     is_sticky = keys.get("client_routing") == "sticky" and "nodes" in keys
     has_defaults = all(keys.get(key, value) == value for key, value in _EARLY_RETRIES.items())
     may_have_retried = keys.get("rules", 1) != 1 and violated_us >= EARLY_RETRY_US
-    starts_differently = not keeps_connections(keys)
-    if is_old and (starts_differently or (is_sticky and has_defaults and may_have_retried)):
+    if is_old and is_sticky and has_defaults and may_have_retried:
         return NEEDS_EARLY_RETRIES
     return rules_of(keys)
 
@@ -36,10 +38,3 @@ def rules_of_failure(keys: Mapping[str, Any], version: object, violated_us: int)
 def migrate_token(document: Mapping[str, Any]) -> dict[str, Any]:
     """Return the failure of a token. Before 0.14, it did not say which version had saved it."""
     return {**document, "found": {"version": "before-0.14", **document["found"]}}
-
-
-def was_same_function(saved: str, current: str) -> bool:
-    """Return whether two names mean one function. Since 0.8, some helpers of the Paxos roles have
-    gained a second underscore.
-    """
-    return saved in (current, current.replace("__", "_", 1))

@@ -1,6 +1,7 @@
-"""No failure that a release has saved passes while its code is unchanged."""
+"""No failure that a release has saved passes while its code does the same."""
 
 from fnmatch import fnmatch
+from pathlib import Path
 
 import pytest
 from stored_projects import in_every_project, saved_failures
@@ -20,12 +21,13 @@ GONE = (
     "a1c57829/UsesNumpy.json",
     "a1c57829/UsesRandom.json",
     "a1c57829/WithoutNoops.*",
+    "72a71c61/Outbox.json",
+    "72a71c61/RaisesPromise.json",
+    "72a71c61/ReadsInInit.json",
     # A bug in the override of a private method that is no longer called.
     "ac199003/private_override.json",
 )
 """The failures that need not recur. All others are real bugs."""
-EDITED_SINCE = ("72a71c61/Outbox.json", "72a71c61/RaisesPromise.json", "72a71c61/ReadsInInit.json")
-"""False alarms whose file of code was edited after they were saved."""
 
 
 @in_every_project
@@ -36,7 +38,7 @@ def test_no_failure_passes_and_each_real_bug_recurs(project, monkeypatch):
 
     assert failures
     for name, saved in failures:
-        is_real = name not in EDITED_SINCE and not any(fnmatch(name, one) for one in GONE)
+        is_real = not any(fnmatch(name, one) for one in GONE)
         # A short search is the more likely to miss a bug, and to mistake that for a fix.
         monkeypatch.setattr(verdict, "SIMILAR_EVENTS", usual_events // (1 if is_real else 40))
 
@@ -45,4 +47,19 @@ def test_no_failure_passes_and_each_real_bug_recurs(project, monkeypatch):
         if is_real:
             assert replayed.verdict == "violated", f"{name}: {replayed}"
         else:
-            assert (replayed.verdict == "ok") == (name in EDITED_SINCE), f"{name}: {replayed}"
+            assert replayed.verdict != "ok", f"{name}: {replayed}"
+
+
+@in_every_project
+@pytest.mark.usefixtures("project", "no_fresh_process")
+def test_no_failure_passes_after_a_comment(monkeypatch):
+    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", verdict.SIMILAR_EVENTS // 40)
+    for file in Path().rglob("*.py"):
+        file.write_bytes(b"# A comment\n" + file.read_bytes())
+
+    for name, saved in saved_failures():
+        failure = as_failure(saved, trust=True)
+        if failure.scenario.has_user_code:
+            replayed = replay_failure(failure)
+
+            assert replayed.verdict != "ok", f"{name}: {replayed}"

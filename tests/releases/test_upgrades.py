@@ -30,7 +30,8 @@ pytestmark = [
 ]
 LAYOUTS = ("one-file", "two-files", "package", "variant", "hosted")
 WITHOUT_HASHES = "66b47dc7"
-WITH_HASHES = ("a2e2134c", "a7d64a43", "92f9d0a2", "9f4b1259", "8d1b551b", "9c2dc33c")
+WITH_TODAYS_RULES = ("a2e2134c", "a7d64a43")
+WITH_HASHES = (*WITH_TODAYS_RULES, "92f9d0a2", "9f4b1259", "8d1b551b", "9c2dc33c")
 LATEST = "a2e2134c-reach-one-file"
 
 
@@ -198,7 +199,7 @@ def test_shrink_keeps_a_failure_that_is_out_of_reach(monkeypatch):
     assert Path(saved_file()).read_bytes() == before
 
 
-@reach_projects(*WITH_HASHES)
+@reach_projects(*WITH_TODAYS_RULES)
 def test_a_regression_test_passes_after_the_fix():
     fix_the_bug()
 
@@ -206,14 +207,22 @@ def test_a_regression_test_passes_after_the_fix():
     assert in_process("replay", saved_file())[0] == 0
 
 
-@in_projects(f"{WITHOUT_HASHES}-reach-two-files", f"{WITHOUT_HASHES}-reach-hosted")
-@pytest.mark.filterwarnings("error:.*earlier rules")
-def test_a_file_without_hashes_passes_once_its_owner_confirms_the_fix():
+@reach_projects(*WITH_HASHES[len(WITH_TODAYS_RULES) :], WITHOUT_HASHES)
+def test_a_file_of_earlier_rules_passes_once_its_owner_confirms_the_fix():
     fix_the_bug()
     with pytest.raises(AssertionError, match='add "fixed": true to "found"'):
         run_generated_test()
 
     confirm_the_fix(saved_file())
+
+    run_generated_test()
+
+
+@in_projects("92f9d0a2-reach-one-file")
+def test_a_file_of_earlier_rules_passes_after_the_fix_if_it_was_shrunk_again():
+    assert in_process("shrink", saved_file())[0] == 0
+
+    fix_the_bug()
 
     run_generated_test()
 
@@ -275,11 +284,12 @@ FIXES = {
 
 @pytest.mark.sampled(every=4)
 @in_projects(*(name for name in project_names() if "-bug-" in name))
-def test_a_bug_recurs_after_a_comment_and_passes_after_its_fix(project):
+def test_a_bug_recurs_after_a_comment_and_passes_after_its_confirmed_fix(project):
     edit("p.py", "import random\n", "# A comment\nimport random\n")
     assert replay_failure("failure.json").verdict == "violated"
 
     edit("p.py", *FIXES[project.partition("-bug-")[2]])
+    confirm_the_fix("failure.json")
 
     assert replay_failure("failure.json").verdict == "ok"
 

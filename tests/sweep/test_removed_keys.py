@@ -45,11 +45,11 @@ def test_a_plan_runs_and_names_the_keys_to_remove():
     assert list(table["availability"]) == [1, 1]
 
 
-def test_clients_that_waited_for_their_connections_warm_up_instead():
-    with pytest.warns(UserWarning, match="remove connections"):
-        scenario = Scenario.load("scenario.toml")
+def test_a_client_waits_for_its_connection():
+    run = simulate(Scenario.load("scenario.toml"), seed=1)
 
-    assert simulate(scenario, seed=1).load_started_us > 350_000
+    first_send = next(one for one in run.trace if one["event"] == "send")
+    assert (first_send["node"], first_send["time_us"]) == ("client-0", 400_000)
 
 
 def test_clients_that_connected_at_once_to_different_nodes_do_not_wait():
@@ -57,8 +57,7 @@ def test_clients_that_connected_at_once_to_different_nodes_do_not_wait():
     both = '"node-2", at = "0us" }, { client = "client-1", node = "node-1", at = "0us"'
     edit('"node-0", at = "400ms"', both, "scenario.toml")
 
-    with pytest.warns(UserWarning, match="remove connections"):
-        run = simulate(Scenario.load("scenario.toml"), seed=1)
+    run = simulate(Scenario.load("scenario.toml"), seed=1)
 
     sends = [one for one in run.trace if one["event"] == "send" and "client" in one["node"]]
     first_contacts = {one["node"]: one["to"][0] for one in reversed(sends)}
@@ -71,43 +70,30 @@ def test_a_trace_is_shown_and_checked():
     assert in_process("check", "connections.jsonl", "--trust")[0] == 0
 
 
-@pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("name", ["connects-at-once", "connects-later", "early-retry"])
-def test_a_failure_does_not_pass_while_its_bug_is_there(name):
-    assert replay_failure(f"{name}.json").verdict != "ok"
-
-    edit("def count(", "# A comment\ndef count(")
-
-    assert replay_failure(f"{name}.json").verdict != "ok"
-
-
-def test_a_failure_whose_client_connected_at_once_is_the_same_run():
-    failure = Failure.load("connects-at-once.json")
+@pytest.mark.parametrize("name", ["connects-at-once", "connects-later", "early-crash"])
+def test_a_failure_with_connections_is_the_same_run(name):
+    failure = Failure.load(f"{name}.json")
 
     assert failure.replay().digest == failure.digest
 
 
-@pytest.mark.filterwarnings("ignore::UserWarning")
-def test_a_failure_that_needs_early_retries_passes_only_after_a_fix():
+def test_a_failure_that_needs_early_retries_keeps_its_bug_and_needs_a_confirmed_fix():
+    Failure.load("early-retry.json").save("copy.json")
+    files = ("early-retry.json", "copy.json")
+
     edit("def count(", "# A comment\ndef count(")
-    assert "clients start differently now" in replay_failure("early-retry.json").reason
+    assert [replay_failure(file).verdict for file in files] == ["violated"] * 2
 
     edit("start_s = 0.35", "start_s = 0")
+    assert [replay_failure(file).verdict for file in files] == ["unknown"] * 2
+
+    edit('"found": {', '"found": {"fixed": true, ', "early-retry.json")
     assert replay_failure("early-retry.json").verdict == "ok"
 
 
-@pytest.mark.filterwarnings("ignore::UserWarning")
-def test_a_failure_that_needs_early_retries_can_be_saved_again():
-    Failure.load("early-retry.json").save("copy.json")
-    edit("def count(", "# A comment\ndef count(")
-
-    assert "clients start differently now" in replay_failure("copy.json").reason
-
-
-@pytest.mark.filterwarnings("ignore::UserWarning")
-def test_a_failure_does_not_pass_because_the_warm_up_delays_its_fault():
+def test_a_crash_keeps_its_time():
     edit("def count(", "# A comment\ndef count(", "forgetful.py")
-    assert replay_failure("early-crash.json").verdict == "unknown"
+    assert replay_failure("early-crash.json").verdict == "violated"
 
     edit("forgets_until_s = 0.7", "forgets_until_s = 0", "forgetful.py")
     assert replay_failure("early-crash.json").verdict == "ok"

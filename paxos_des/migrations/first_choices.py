@@ -9,9 +9,9 @@ location.
 """
 
 from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
 from paxos_des.names import NodeId
-from paxos_des.scenario.rules import DiskFaults
 from paxos_des.sim.choices import Kind, Name, probability_threshold, stream_id
 from paxos_des.sim.disk import Disk, DiskFaultModel, WriteBatch, batch_name
 from paxos_des.sim.environment import ARRIVALS
@@ -19,6 +19,9 @@ from paxos_des.sim.events import SendEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Link, Network, Receiver
 from paxos_des.sim.storage import StableStorage
+
+if TYPE_CHECKING:
+    from paxos_des.scenario.rules import DiskFaults
 
 _RANKS = 2**16
 
@@ -57,10 +60,10 @@ NETWORKS = {"datagram": Network, "first-come": FirstComeNetwork, "shuffled": Shu
 class UnreliableDisk(Disk):
     """Each fsync may fail or be misdirected, and each crash may corrupt a record."""
 
-    faults: DiskFaults
+    faults: "DiskFaults"
 
     @classmethod
-    def install(cls, storage: StableStorage, model: DiskFaultModel, faults: DiskFaults) -> Disk:
+    def install(cls, storage: StableStorage, model: DiskFaultModel, faults: "DiskFaults") -> Disk:
         """Replace a disk that has not been used yet."""
         old = storage.disk
         disk = storage.disk = cls(old._env, old._choices, old.node, model, old.on_durable)
@@ -95,7 +98,7 @@ class UnreliableDisk(Disk):
         return int(self._choices.answer(kind, self._place, name, drawn, 0, range(size + 1)))
 
 
-def use_disk(machine: Machine, model: DiskFaultModel, faults: DiskFaults) -> Disk:
+def use_disk(machine: Machine, model: DiskFaultModel, faults: "DiskFaults") -> Disk:
     disk = machine.use_disk(model)
     if faults.corrupt or faults.fsync_fails or faults.misdirected:
         assert machine.stable_storage is not None, machine.name
