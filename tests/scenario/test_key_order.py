@@ -88,7 +88,10 @@ def test_a_chain_of_calls_equals_one_call_with_the_same_keys(preset):
             scenario = start
             for count, (key, value) in enumerate(keys, 1):
                 found = outcome(scenario.replace, **{key: value})
-                assert found == outcome(start.replace, **dict(keys[:count])), keys[:count]
+                at_once = outcome(start.replace, **dict(keys[:count]))
+                if at_once is None and key == "protocol":
+                    break  # a later protocol drops the keys that it would refuse
+                assert found == at_once, keys[:count]
                 if found is None:
                     break
                 scenario = found[0]

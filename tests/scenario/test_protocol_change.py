@@ -86,7 +86,7 @@ def test_the_users_counts_win_over_those_that_a_preset_needs():
         assert sizes(as_scenario("wan", protocol=GROUPS, settings=["acceptors=4"])) == (4, 0, 2)
 
 
-def test_keys_of_paxos_are_named_in_a_file_and_refused_elsewhere(tmp_path):
+def test_keys_of_paxos_are_named_if_the_protocol_comes_later_and_refused_beside_it(tmp_path):
     keys = {"heartbeat_interval": "50ms", "quorums": "flexible 4 2"}
     file = tmp_path / "mine.toml"
     file.write_text("".join(f'{key} = "{value}"\n' for key, value in keys.items()))
@@ -95,16 +95,36 @@ def test_keys_of_paxos_are_named_in_a_file_and_refused_elsewhere(tmp_path):
 
     assert all(key in warning for key in keys)
     with pytest.raises(InputError, match="only the built-in Paxos has this key"):
-        as_scenario(Scenario(**keys), protocol=Tally)
+        Scenario(**keys, protocol=Tally)
 
 
-def test_sizes_of_other_groups_are_named_in_a_file_and_refused_elsewhere(tmp_path):
+@pytest.mark.parametrize(
+    ("keys", "protocol"),
+    [
+        ({"heartbeat_interval": "20ms", "requests": 3}, Tally),
+        ({"acceptors": 5, "leaders": 2}, Tally),
+        ({"nodes": 5}, GROUPS),
+    ],
+)
+def test_a_scenario_changes_its_protocol_as_a_file_does(keys, protocol, tmp_path):
+    file = tmp_path / "mine.toml"
+    file.write_text("".join(f"{key} = {value!r}\n" for key, value in keys.items()))
+
+    changed = warned(Scenario(name="mine", **keys).replace, protocol=protocol)
+
+    assert changed == warned(Scenario.load(file).replace, protocol=protocol)
+    assert changed[1]
+
+
+def test_sizes_of_other_groups_are_named_if_the_protocol_comes_later_and_refused_beside_it(
+    tmp_path,
+):
     file = tmp_path / "mine.toml"
     file.write_text("nodes = 5")
 
     assert "nodes has no effect" in warned(Scenario.load(file).replace, protocol=GROUPS)[1]
     with pytest.raises(InputError, match="a number for each of acceptor, leader"):
-        Scenario(protocol=Tally, nodes=5).replace(protocol=GROUPS)
+        Scenario(protocol=GROUPS, nodes=5)
 
 
 def test_a_sweep_gives_no_advice_about_counts_that_it_varies(tmp_path):

@@ -55,12 +55,12 @@ def test_the_workload_of_a_preset_is_not_inherited():
     assert (scenario.clients, scenario.requests, scenario.stop_when) == (0, 0, "horizon")
 
 
-def test_the_users_requests_are_refused_unless_a_file_sets_them_for_another_protocol(tmp_path):
+def test_the_users_requests_are_refused_unless_they_were_set_for_another_protocol(tmp_path):
     file = tmp_path / "mine.toml"
     file.write_text("requests = 5\nclients = 2")
 
     with pytest.raises(InputError, match="requests: expected 0"):
-        Scenario(requests=5).replace(protocol=Member)
+        Scenario(requests=5, protocol=Member)
     with pytest.warns(UserWarning, match="requests and clients have no effect"):
         assert Scenario.load(file, protocol=Member) == Scenario(name="mine", protocol=Member)
     with pytest.warns(UserWarning, match="requests and clients have no effect"):

@@ -7,6 +7,10 @@ fault, and must still run.
 from paxos_des.cluster.idle_settings.idle_keys import Asked
 from paxos_des.scenario.parse import reject_described, unparse_duration
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.fault_kinds import RULES
+
+REPAIRS = {kind for kind, rule in RULES.items() if rule.ends} | {"heal-all"}
+"""These may come too late, as the end of a `duration` may: the run is then only harsher."""
 
 
 def refuse_late_faults(scenario: Scenario) -> None:
@@ -14,7 +18,8 @@ def refuse_late_faults(scenario: Scenario) -> None:
     if not scenario.has_mid_run_faults:
         return
     asked = Asked(scenario)
-    starts = [(fault.at_us, f"'{fault}'") for _, fault in asked.items("faults")]
+    faults = (fault for _, fault in asked.items("faults") if fault.kind not in REPAIRS)
+    starts = [(fault.at_us, f"'{fault}'") for fault in faults]
     if "failed_at" in asked.keys and scenario.may_fail_nodes:
         starts.append((scenario.failed_at_us, "failed_at"))
     jitter_us = scenario.fault_jitter_us if scenario.warm_start == "off" else 0

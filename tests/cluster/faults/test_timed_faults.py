@@ -91,6 +91,14 @@ def test_a_users_fault_after_the_horizon_is_refused(keys, said):
         refuse_late_faults(scenario_of(**keys))
 
 
+@pytest.mark.parametrize("repair", [{"heal": "all"}, {"heal": "acceptor-0"}])
+def test_a_repair_after_the_horizon_only_gets_a_warning(repair):
+    faults = [{"at": "300ms", "fail": "acceptor-0"}, {"at": "1s", **repair}]
+
+    with pytest.warns(UserWarning, match="reaches its horizon first"):
+        assert simulate("steady", horizon="1s", faults=faults).verdict == "ok"
+
+
 def test_a_preset_with_a_shorter_horizon_keeps_its_late_faults():
     scenario = Scenario.named("lossy").replace(horizon="100ms")
     refuse_late_faults(scenario)
