@@ -1,10 +1,19 @@
 """Finds a fault that begins too late for any measured request to meet it."""
 
+from collections.abc import Callable
+from contextlib import suppress
+
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.idle_settings.impossible_faults import REPAIRS
+from paxos_des.cluster.run import Run
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import STOPS, NemesisEvent, TraceEvent
 from paxos_des.sim.fault_kinds import RULES
 
-HARMFUL = {kind for kind, rule in RULES.items() if not rule.ends} - {"heal-all", "request"}
+HARMFUL = RULES.keys() - REPAIRS - {"request"}
+HORIZONS_MAX, EVENTS_MAX = 100, 100_000
+"""How far to look for the first fault of `extend`: about a second of CPU time."""
 
 
 class FaultTimes:
@@ -28,9 +37,38 @@ class FaultTimes:
         times_us = self._planned_us.union(() if is_continued else self._times_us)
         return min((one for one in times_us if one > time_us), default=None)
 
+    def first_unplanned(self) -> int | None:
+        """Return when the first fault began for which the scenario has no time."""
+        return next((one for one in self._times_us if one not in self._planned_us), None)
+
     def _on_fault(self, entry: NemesisEvent) -> None:
         if entry.action in HARMFUL and entry.detail not in (0, ()):  # with these, a fault ends
             self._note(entry)
 
     def _note(self, entry: TraceEvent) -> None:
         self._times_us.append(entry.time_us)
+
+
+def first_fault_of_extend(
+    extend: Callable[[Cluster], object], scenario: Scenario, seed: int
+) -> int | None:
+    """Return when `extend` injects its first fault, by simulating beyond the horizon."""
+    if scenario.nemesis or scenario.random_failures or scenario.has_script:
+        return None  # their faults cannot be told from it
+    found: list[int] = []
+
+    def look(cluster: Cluster, faults: FaultTimes) -> None:
+        env = cluster.env
+        if (at_us := faults.first_unplanned()) is not None:
+            found.append(at_us - cluster.load_started_us)
+        if found or cluster.trace.events > EVENTS_MAX:
+            env.stop()
+        env.call_at(env.now + scenario.horizon_us, lambda _: look(cluster, faults), None)
+
+    def observe(cluster: Cluster, _: object) -> None:
+        cluster.on_load(lambda: look(cluster, FaultTimes(cluster)))
+
+    with quiet_nodes(), suppress(Exception):  # the sweep itself reports errors within the horizon
+        longer = scenario.derive(horizon_us=HORIZONS_MAX * scenario.horizon_us)
+        Run(longer, seed, (), "nothing", (), extend, observe)
+    return min(found, default=None)

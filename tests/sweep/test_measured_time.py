@@ -97,11 +97,34 @@ def test_each_point_covers_its_own_failure_even_if_measuring_starts_before():
     assert list(table["availability"]) == [10 / 50, 40 / 50]
 
 
-def test_a_late_fault_of_a_users_process_is_reported():
+def failing_at(*times_ms):
     def extend(cluster):
-        cluster.env.call_at(2_500_000, lambda _: cluster.machines["acceptor-0"].fail(), None)
+        for number, time_ms in enumerate(times_ms):
+            machine = cluster.machines[f"acceptor-{number}"]
+            cluster.env.call_at(1_000 * time_ms, lambda it: it.fail(), machine)
 
-    assert "fault at 2.5 s comes after the last measured request" in said(extend=extend)
+    return extend
+
+
+@pytest.mark.parametrize("at_ms", [2_500, 5_000, 30_000])
+def test_a_late_fault_of_a_users_process_is_refused(at_ms):
+    scenario = STEADY.replace(faults=[{"at": "1s", "fail": "acceptor-4"}], acceptors=5)
+
+    with pytest.raises(InputError, match=f"more than ({at_ms + 1_000}ms|{at_ms // 1_000 + 1}s)"):
+        sweep({}, scenario, replications=2, extend=failing_at(at_ms))
+
+
+def test_a_users_process_may_go_on_after_the_measured_time():
+    assert "fault at 2.5 s comes after the last measured" in said(extend=failing_at(500, 2_500))
+
+
+def test_only_the_longest_of_several_horizons_must_measure_a_fault():
+    faults = [{"at": "1s", "fail": "acceptor-0"}]
+
+    assert "fault at 1 s comes after" in said({"horizon": ["1500ms", "3s"]}, faults=faults)
+    for horizons in (["1500ms", "2s"], ["1s", "3s"]):  # in the second, it would never happen
+        with pytest.raises(InputError, match="horizon: expected more than"):
+            said({"horizon": horizons}, faults=faults)
 
 
 def test_a_fault_is_not_late_while_requests_that_count_are_waiting():
