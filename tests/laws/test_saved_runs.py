@@ -82,7 +82,7 @@ def test_a_drawn_run_is_saved_and_that_does_not_count_as_a_test_of_it():
     saved = []
 
     @settings(max_examples=30, derandomize=True, phases=[Phase.generate], database=None)
-    @given(runs("duel", protocol=BUG))
+    @given(runs("duel", protocol=BUG, may_violate="all"))
     def save(run):
         if run._violations:
             run.save("drawn.json")

@@ -236,7 +236,7 @@ def test_hypothesis_shows_a_stall_that_passes_after_the_fix(monkeypatch):
     shown = []
 
     @settings(derandomize=True, database=None, max_examples=300, report_multiple_bugs=False)
-    @given(runs(scenario))
+    @given(runs(scenario, may_violate="all"))
     def is_live(run):
         verdict = run.verdicts["liveness"]
         shown.append(run)

@@ -186,10 +186,10 @@ def is_found(protocol, check=assert_safe, number=0, examples_max=100, **fixed):
 
     @seed(number)
     @settings(GENERATE, max_examples=examples_max)
-    @given(runs(scenarios(protocol=protocol, **fixed)))
+    @given(runs(scenarios(protocol=protocol, **fixed), may_violate="all"))
     def is_safe(run):
         try:
-            if run.verdict == "violated":  # having read that, the test fails only by `check`
+            if run.verdict == "violated":
                 check(run)
         except SafetyViolation:
             found.append(run)

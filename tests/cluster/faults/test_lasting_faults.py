@@ -407,7 +407,9 @@ def test_hypothesis_draws_faults_that_last_without_a_declaration():
         verdicts = set()
 
         @settings(max_examples=sized(ci=12, full=30))
-        @given(runs(scenarios(protocol=protocol, liveness_deadline="10s", requests=2, nodes=3)))
+        @given(
+            runs(protocol=protocol, liveness_deadline="10s", requests=2, nodes=3, may_violate="all")
+        )
         def note_verdict(run):
             verdicts.add(run.verdict)
 

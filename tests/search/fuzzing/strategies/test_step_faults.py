@@ -214,7 +214,7 @@ def test_hypothesis_finds_a_bug_at_steps_and_its_twin_passes():
 
     @seed(0)
     @settings(max_examples=20, database=None, phases=[Phase.generate])
-    @given(runs(OLD_TERM))
+    @given(runs(OLD_TERM, may_violate="all"))
     def collect(run):
         if run.first_violation and any(one.key.kind == "fault" for one in run.overrides):
             failing.append(run)
