@@ -55,7 +55,7 @@ class InstanceChecks:
 
     def adopt(self, runtime: Runtime) -> None:
         """Start to evaluate the checks of a node that has just started."""
-        self._of_classes.refuse_changes()
+        self._of_classes.move_changes(runtime.node)
         if runtime.name in self._incarnations:
             self._audit(self._incarnations[runtime.name])
         self._incarnations[runtime.name] = runtime
@@ -72,8 +72,8 @@ class InstanceChecks:
 
     def finish(self) -> None:
         """Refuse the checks that the nodes have set since they started."""
-        self._of_classes.refuse_changes()
         for runtime in self._incarnations.values():
+            self._of_classes.move_changes(runtime.node)
             self._audit(runtime)
 
     def _add_invariants(self, runtime: Runtime, functions: list[Callable[..., Any]]) -> None:

@@ -178,11 +178,9 @@ REFUSED = [
     ("class A: invariants = property(lambda _: [intact])\nclass Member(Base, A): pass", "a list"),
     ("class A:\n def invariants(self): pass\nclass Member(Base, A): pass", "a list"),
     ("class Member(Base): eventually = property(lambda self: [intact])", "a list"),
-    ("class A: model, operations = constant, [1]\nclass Member(Base, A): pass", "first base class"),
     (LATE.format("model", "constant"), "too late"),
     (LATE.format("eventually", "[intact]"), "too late"),
     (in_init("self.eventually = [lambda nodes: intact([self])]"), "closures"),
-    (in_init("self.eventually = 5"), "rename"),
     (in_init("self.model = lambda size: size"), "rename"),
     (in_init("self.must_reach = ['x']"), "a list in the class"),
     (in_init("self.model = constant", "self.operations = ['x']"), "self.operations"),
@@ -205,6 +203,20 @@ def test_searches_refuse_it_too_but_another_check_still_runs(define, source, rea
         with pytest.raises(InputError, match=reason):
             search(scenario)
     assert simulate(scenario, checks=["no-exceptions"]).ok
+
+
+@pytest.mark.parametrize("name", ["invariants", "eventually", "must_reach", "model"])
+@pytest.mark.parametrize("data", ["5", "{1: 2}", "[1]"])
+def test_data_in_the_attribute_of_a_check_is_left_alone(define, name, data):
+    assert run_of(define(in_init(f"self.{name} = {data}"), has_bug=False)).ok
+
+
+def test_a_mixin_after_node_gives_its_operations(define):
+    source = "class A: model, operations = constant, ['mine']\nclass Member(Base, A): pass"
+
+    run = run_of(define(source, has_bug=False))
+
+    assert "mine" in str(run.client_history)
 
 
 MENTIONS = [

@@ -41,8 +41,6 @@ def test_one_run_is_one_simulation_wherever_the_code_has_moved(seed, simulated, 
         module.CALLS.clear()
         simulated.clear()
         preset, keys = module.scenario_of(name)
-        if name == "Compacts":  # it is refused once a helper class has a `run` too
-            continue
         scenario = Scenario.named(preset).replace(protocol=kind, **keys)
         assert (module.CALLS, simulated) == ([], []), name
 

@@ -10,12 +10,7 @@ from paxos_des import Scenario, simulate
 from paxos_des.search import explore, fuzz, replay_failure
 
 pytestmark = [pytest.mark.interpreter, pytest.mark.usefixtures("restored_import_path")]
-DISABLED_HANDLERS = {
-    "on-request-run": ["Proposer.on_request"],
-    "run-and-on-start": ["Proposer.on_start"],
-    "run-and-base-on-start": ["_State.on_start"],
-    "run-and-on-message": ["Acceptor.on_message"],
-}
+DISABLED_HANDLERS = {"run-and-base-on-start": ["_State.on_start"]}
 EQUIVALENT = [name for name in REFACTORINGS if name not in DISABLED_HANDLERS]
 MAY_WANT_CLIENTS = "alone-run-both-any"  # its `receive()` would take a request, too
 CALM = Scenario(clients=3, requests=6, delay="uniform 1ms 5ms", horizon="3s").with_given_keys(())

@@ -67,6 +67,13 @@ class CallsThroughClass:
         Node.reply(self, (yield self.receive())[1])
 
 
+class HasAlias:
+    answer = Node.reply
+
+    def step(self):
+        self.answer((yield self.receive())[1])
+
+
 class Replicates:
     def step(self):
         _, request = yield self.receive(Request)
@@ -157,6 +164,7 @@ def workload_of(scenario):
     [
         (Replicates, Stores, ("front",)),
         (Delegates, RepliesLater, ("front",)),
+        (Wraps, Unwraps, ("front",)),
         (Ticks, Stores, ()),
     ],
 )
@@ -171,10 +179,50 @@ def test_clients_contact_the_same_groups_in_every_style(front, back, asked):
         assert asked or simulate(run.scenario, requests=0).ok
 
 
-@pytest.mark.parametrize("role", [Serves, ServesAnything, WrapsCalls, CallsThroughClass])
+@pytest.mark.parametrize("role", [Serves, ServesAnything, WrapsCalls, CallsThroughClass, HasAlias])
 def test_clients_contact_the_only_group_in_every_style(role):
     for style in STYLES:
         assert simulate(CALM, protocol=node_class(role, style), seed=0).stats.answered == 6
+
+
+class OnlyMentions:
+    def step(self):
+        _, message = yield self.receive(Forwarded, dict, timeout=self.random.uniform(1, 2))
+        self.learned(0, "done")
+        if isinstance(message, Request):
+            self.reply(message)
+
+
+@pytest.mark.parametrize("style", STYLES)
+def test_a_group_that_receives_only_other_classes_is_not_asked(style):
+    quiet = node_class(OnlyMentions, style)
+
+    alone = simulate(CALM, protocol=quiet, horizon="3s", seed=0)
+    beside = simulate(CALM, protocol={"front": node_class(Serves, style), "back": quiet}, seed=0)
+
+    assert (alone.verdict, alone.scenario.clients) == ("ok", 0)
+    assert (beside.scenario.groups_asked, beside.stats.answered) == (("front",), 6)
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [
+        "self.receive(Forwarded | Request)",
+        "self.receive(type(Request('', 0, None)), timeout=9)",
+        "self.receive(Request if self.name else Forwarded)",
+        "self.receive(Forwarded if not self.name else Request, timeout=9)",
+        "self.receive(Forwarded, paxos_des.Request, timeout=max(9, 1))",
+        "self.receive(*[Request])",
+        "self.receive(tuple)",
+        "self.receive(timeout=9)",
+        "(self.receive, Forwarded)[0](Request)",
+    ],
+)
+def test_a_receive_that_may_take_a_request_gets_clients(wait):
+    names = dict(globals())
+    exec(f"class Member(Run):\n def step(self): self.reply((yield {wait})[1])", names)  # noqa: S102
+
+    assert simulate(CALM, protocol=names["Member"], seed=0).stats.answered == 6
 
 
 @pytest.mark.parametrize(
@@ -185,7 +233,6 @@ def test_clients_contact_the_only_group_in_every_style(role):
         (ServesAnything, Serves),
         (ServesAnything, Stores),
         (ServesWhenReady, Announces),
-        (Wraps, Unwraps),
         (WrapsInDict, RepliesLater),
         (Serves, Serves),
     ],

@@ -204,9 +204,6 @@ class Waits(Node):
     def on_timer(self, name):
         pass
 
-    async def run(self):
-        await self.receive()
-
 
 class WaitsAfterItsStart(Waits):
     async def run(self):
@@ -214,11 +211,16 @@ class WaitsAfterItsStart(Waits):
         await self.receive()
 
 
+class ReplacesItsStart(Waits):
+    async def run(self):
+        await self.receive()
+
+
 def test_a_handler_that_run_replaces_gets_a_warning(recwarn):
     simulate(Scenario(protocol=WaitsAfterItsStart, requests=0))
     assert not recwarn
 
-    simulate(Scenario(protocol=Waits, requests=0))
+    simulate(Scenario(protocol=ReplacesItsStart, requests=0))
     assert [str(one.message).partition(":")[0] for one in recwarn] == [
         "Waits.on_start is never called"
     ]

@@ -1,4 +1,4 @@
-"""A node that appends to the checks of its class is refused: no run would evaluate the new one."""
+"""A check that a node appends to the list of its class is evaluated or refused."""
 
 import pytest
 
@@ -33,20 +33,28 @@ class Appends(Node):
             self.invariants.append(fails)
 
 
-@pytest.mark.parametrize("tool", [simulate, explore])
 @pytest.mark.parametrize("when", ["__init__", "on_start", "on_message"])
-def test_appending_to_the_list_of_the_class_is_refused(tool, when, monkeypatch):
+def test_explore_refuses_it(when, monkeypatch):
     monkeypatch.setattr(Appends, "when", when)
     monkeypatch.setattr(Appends, "invariants", [holds])
 
     with pytest.raises(InputError, match="invariants"):
-        tool(Scenario(protocol=Appends, horizon="1s"))
+        explore(Scenario(protocol=Appends, horizon="1s"))
 
 
-def test_a_refused_run_leaves_the_class_as_it_was(monkeypatch):
-    monkeypatch.setattr(Appends, "when", "on_start")
+@pytest.mark.parametrize("when", ["__init__", "on_start"])
+def test_a_run_evaluates_it_and_leaves_the_class_as_it_was(when, monkeypatch):
+    monkeypatch.setattr(Appends, "when", when)
 
-    with pytest.raises(InputError, match="belongs to its class"):
+    run = simulate(Scenario(protocol=Appends, horizon="1s"))
+
+    assert (run.first_violation.check, Appends.invariants) == ("invariants", [holds])
+
+
+def test_a_late_one_is_refused(monkeypatch):
+    monkeypatch.setattr(Appends, "when", "on_message")
+
+    with pytest.raises(InputError, match="too late"):
         simulate(Scenario(protocol=Appends, horizon="1s"))
 
     assert Appends.invariants == [holds]

@@ -9,7 +9,7 @@ from paxos_des.node import TimerLoop, wake_loop
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.messages import Accept, Accepted, Prepare, Promise
+from paxos_des.paxos.messages import Accept, Accepted, Prepare, Promise, Request
 from paxos_des.search.exploring.exploration import explore
 from paxos_des.testing import LiveCluster
 
@@ -169,6 +169,40 @@ def test_a_leader_may_override_on_request():
 
     assert simulate(DUEL.replace(protocol=Counts)).digest == simulate(DUEL).digest
     assert asked
+
+
+class HelpsHook(Leader):
+    def _on_request(self, command):
+        self.on_request(command.sequence)
+        super()._on_request(command)
+
+    def on_request(self, number):
+        assert isinstance(number, int)
+
+
+class HelpsDispatch(Leader):
+    def on_message(self, sender, message):
+        if isinstance(message, Request):
+            self.on_request(message)
+        super().on_message(sender, message)
+
+    def on_request(self, message):
+        assert message.command
+
+
+class HelpsWithSender(Leader):
+    def on_message(self, sender, message):
+        self.on_request(sender, message)
+
+    def on_request(self, sender, message):
+        super().on_message(sender, message)
+
+
+@pytest.mark.parametrize("kind", [HelpsHook, HelpsDispatch, HelpsWithSender])
+def test_a_leader_may_pass_requests_to_a_helper_named_on_request(kind):
+    run = simulate(DUEL.replace(protocol=kind))
+
+    assert (run.verdict, run.digest) == ("ok", simulate(DUEL).digest)
 
 
 def tick(node):
