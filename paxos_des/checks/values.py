@@ -1,4 +1,7 @@
-"""How the messages of checks show values."""
+"""How checks show values, and compare them without their data."""
+
+import re
+from collections.abc import Iterable
 
 from paxos_des.node.runtime.commands import Batch, Command
 from paxos_des.node.values.equality import CONTENT, value_key
@@ -53,3 +56,14 @@ def describe_different(one: object, other: object) -> tuple[str, str]:
     if first == second:
         return value_key(one).decode(), value_key(other).decode()
     return first, second
+
+
+def words_in(value: object) -> set[str]:
+    """Return the words in a recorded value, apart from those with digits, which are data."""
+    return {word for word in re.findall(r"\w+", repr(value)) if not re.search(r"\d", word)}
+
+
+def words_of_data(operations: Iterable[object]) -> set[str]:
+    """Return the words in the arguments of operations. A result may repeat any of them."""
+    arguments = [one[1:] if isinstance(one, tuple) else one for one in operations]
+    return words_in(arguments) - {"None"}

@@ -1,10 +1,6 @@
 """Measures whether and when a protocol without clients decides."""
 
-from collections.abc import Sequence
-
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.node.runtime.own_methods import uses_learned
-from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sweep.sweep_hooks import Row
 
@@ -26,10 +22,3 @@ class DecisionMeter:
     def _on_learn(self, event: LearnEvent) -> None:
         if self._first_us is None:
             self._first_us = event.time_us
-
-
-def has_nothing_to_decide(decided: Sequence[float | None], scenario: Scenario) -> bool:
-    """Return whether a point's protocol does not use `learned`, so that `decided` must stay empty.
-    For a leader election, 0% would wrongly suggest a failure.
-    """
-    return not (any(decided) or uses_learned(scenario.definition.kinds.values()))

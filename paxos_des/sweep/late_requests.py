@@ -40,7 +40,6 @@ from paxos_des.sweep.client_downtime import (
 from paxos_des.sweep.leader_churn import CHURN
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point
-from paxos_des.sweep.quorum_time import WITHOUT_QUORUM
 from paxos_des.sweep.sweep_hooks import Keys, Row, SweepHooks
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT, Trial
 
@@ -342,12 +341,10 @@ def _gain(before: Sequence[Row], after: Sequence[Row]) -> str:
 
 
 def _caveats(before: Sequence[Row], after: Sequence[Row]) -> str:
-    """Return the end of an advice whose gain may be error replies, or that loses verdicts."""
-    has_doubtful_replies = any(row[WITHOUT_QUORUM] > 0 for row in before)
-    doubt = ", counting replies that may be errors" if has_doubtful_replies else ""
+    """Return the end of an advice that loses verdicts."""
     pairs = zip(before, after, strict=True)
     lost = [new for old, new in pairs if new["verdict"] == "unknown" != old["verdict"]]
-    return doubt + (f", but the verdict of {_seeds(lost)} is then unknown" if lost else "")
+    return f", but the verdict of {_seeds(lost)} is then unknown" if lost else ""
 
 
 def _seeds(rows: Sequence[Row]) -> str:

@@ -46,9 +46,18 @@ class Fixed(Server):
 class Reader(Server):
     operations = (("get", "x"),)
 
+    def on_request(self, request):
+        if request.number == 0:  # it needs the log to get a lease
+            self.learned(0, request)
+        self.reply(request)
 
-class SkipsRepeats(Server):
+
+class SkipsRepeats(Reader):
     operations = (("add", "x"),)
+
+
+class Increments(Server):
+    operations = (("increment",),)
 
 
 class Postpones(Server):
@@ -175,7 +184,7 @@ class CoalescesKeys(Coalesces):
 
 @pytest.mark.parametrize(
     ("protocol", "verdict"),
-    [(Coalesces, "ok"), (CoalescesAppends, "violated"), (CoalescesKeys, "violated")],
+    [(Coalesces, "ok"), (CoalescesAppends, "unknown"), (CoalescesKeys, "violated")],
 )
 def test_only_an_overlapping_put_of_the_same_key_hides_a_write(protocol, verdict):
     run = simulate(scenario(protocol, clients=3, requests=9, grace_period="2s"))
@@ -218,12 +227,20 @@ def test_a_log_without_requests_is_not_checked():
 
 
 @pytest.mark.parametrize(
-    ("usual", "refusal"), [("none", "busy"), ("ok", "none"), ("slot", "code"), ("busy", "busy")]
+    ("usual", "refusal"), [("none", "busy"), ("ok", "none"), ("slot", "code"), ("ok", "busy")]
 )
 def test_a_refusal_is_not_a_lost_write(usual, refusal):
     assert simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write is None
 
 
+@pytest.mark.parametrize(("result", "verdict"), [("ok", "violated"), ("none", "unknown")])
+def test_a_repetition_is_lost_if_the_protocol_logs_repetitions(result, verdict):
+    run = simulate(scenario(Increments, params={"usual": result, "skipped": result}))
+
+    assert run.verdicts["lost-write"] == verdict
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
 @pytest.mark.parametrize("protocol", [Reader, SkipsRepeats, Postpones, WithoutLog])
 def test_a_request_may_bypass_the_log_or_wait_for_it(protocol):
     assert simulate(scenario(protocol, grace_period="2s")).lost_write is None
@@ -276,13 +293,13 @@ class Saves(Server):
         return "save", "x", number
 
 
-@pytest.mark.parametrize(("skips", "categories"), [(1, [LostWriteWarning]), (-1, [])])
-def test_an_unknown_operation_that_misses_the_log_is_reported_as_unchecked(skips, categories):
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        assert simulate(scenario(Saves, params={"skips": skips})).lost_write is None
+def test_a_write_is_lost_whatever_its_name_and_its_acknowledgement_are():
+    assert simulate(scenario(Saves, params={"usual": "filed", "skipped": "filed"})).lost_write
 
-    assert [one.category for one in caught] == categories
-    assert all("not checked for 'save'" in str(one.message) for one in caught)
+
+def test_an_operation_that_may_be_a_write_is_reported_as_unchecked():
+    with pytest.warns(LostWriteWarning, match="not checked for 'add'"):
+        assert simulate(scenario(SkipsRepeats, grace_period="2s")).ok
 
 
 @pytest.mark.sampled(every=2)
@@ -294,14 +311,16 @@ def test_a_search_says_that_custom_operations_may_be_unchecked(kind):
 
 
 class Deletes(Server):
+    """Request 2 deletes a missing key, and the others create and delete keys in turn."""
+
     @staticmethod
     def operations(_random, _client, number):
-        return "delete", "x", number
+        return "put" if number in (0, 3) else "delete", "table", (0, 0, 9, 1, 1)[number]
 
 
-def test_a_conditional_write_may_skip_the_log_without_a_warning():
-    with warnings.catch_warnings(action="error"):
-        assert simulate(scenario(Deletes, params={"skips": 1})).ok
+@pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
+def test_a_conditional_write_may_skip_the_log():
+    assert simulate(scenario(Deletes, requests=5, params={"skips": 2})).ok
 
 
 def test_an_explanation_has_no_steps_of_the_confirming_run():

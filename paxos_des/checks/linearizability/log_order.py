@@ -26,7 +26,7 @@ class LogOrder:
 
     def on_learn(self, entry: LearnEvent) -> None:
         if isinstance(entry.value, dict | list):
-            for request in _possible_requests(entry.value):
+            for request in possible_requests(entry.value):
                 if request in self._open:
                     self._learned.setdefault(request, entry)
 
@@ -83,7 +83,7 @@ class LogOrder:
             yield sorted(indexes, key=indexes.__getitem__)  # stable, so a batch keeps its order
 
 
-def _possible_requests(value: object) -> Iterator[CommandId]:
+def possible_requests(value: object) -> Iterator[CommandId]:
     """Yield each string that is followed by an integer in a recorded value. That finds the client
     and number of a `Request`, of those in a batch, and of most entry types that users define.
     """
