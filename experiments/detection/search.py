@@ -21,6 +21,7 @@ from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import checks_of
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.search import Failure, shrink
+from paxos_des.search.fuzzing import default_search
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.runaways import schedule_to_save
 from paxos_des.search.fuzzing.strategies import DEFAULT
@@ -93,12 +94,16 @@ def config_of(job: Job) -> FuzzConfig:
         scenario = Unnamed(keys.pop("protocol"), keys).scenario(job.strategy)
     else:
         scenario = Scenario.named(job.scenario).replace(**job.keys)
+    is_named = job.scenario is not None
+    is_default = not is_named and job.strategy == DEFAULT
+    if hasattr(default_search, "as_fuzzed"):  # since release 0.15
+        scenario, is_default = default_search.as_fuzzed(scenario, job.strategy, is_named=is_named)
     return FuzzConfig(
         scenario=scenario,
         strategy=job.strategy,
         checks=job.checks or checks_of(scenario),
         first_seed=job.first_seed,
-        is_default=job.scenario is None and job.strategy == DEFAULT,
+        is_default=is_default,
     )
 
 

@@ -1,7 +1,8 @@
 """Reads the first line of a journal that an earlier release wrote. Its seeds are run again.
 
 Releases 0.1.0 and 0.2 wrote versions 1, 4 and 6. Version 1 is a file of its own, `hunt.jsonl`.
-Releases 0.3 to 0.10 wrote versions 7 to 14, release 0.12 version 15, and release 0.13 version 16.
+Releases 0.3 to 0.10 wrote versions 7 to 14, release 0.12 version 15, release 0.13 version 16, and
+release 0.14 version 17.
 """
 
 from collections.abc import Mapping
@@ -27,4 +28,6 @@ def current_header(
         found["default search"] = wanted["default search"]
     if found.get("version") in range(_OLDEST_VERSION, wanted["version"]):
         found["version"] = wanted["version"]
+        if not is_drawn and found.get("nodes"):  # a named scenario had a search of its own
+            found["default search"] = wanted["default search"]
     return found

@@ -109,7 +109,7 @@ def test_the_default_search_has_what_the_advice_promises(protocol):
 
 
 def test_a_preset_is_named_only_if_it_has_all_that_is_missing():
-    [sentence] = situation_rows(fuzz("own", 20, protocol=Raft))
+    [sentence] = situation_rows(fuzz("own", 20, protocol=Raft, strategy="random-delays"))
 
     assert sentence.startswith("lasting faults under a deadline: ")
     assert sentence.endswith("or fuzz the preset lasting")

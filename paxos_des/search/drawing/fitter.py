@@ -9,6 +9,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_keys import nemesis_keys
 from paxos_des.search.drawing.scenario_space import CONTENTION, Aspect, Keys, Space, sets_faults
 
 Picks = dict[str, Keys]
@@ -138,8 +139,10 @@ class Fitter:
         if self._has_own_faults and isinstance(keys.get("nemesis"), Mapping):
             keys["nemesis"] = {**keys["nemesis"], "ends": "own"}
         try:
-            given = (key.partition(".")[0] for key in self._taken)
+            given = {key.partition(".")[0] for key in self._taken}
             scenario = Scenario(**keys, **self._fixed)
+            if scenario.definition.kinds:
+                given |= nemesis_keys(self._fixed)
             scenario = scenario.with_given_keys(given)
             unused_classes(scenario)  # the classes of the protocol may refuse it, too
         except ScenarioError as error:

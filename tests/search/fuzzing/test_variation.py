@@ -81,7 +81,8 @@ def test_with_a_deadline_only_the_number_of_requests_varies():
     [
         ({}, 5_000_000, []),
         ({"liveness_deadline": "4s"}, 2_000_000, ["2s"]),
-        ({"nemesis.every": "50ms"}, 500_000, ["500ms"]),
+        ({"nemesis.every": "50ms"}, 5_000_000, []),
+        ({"nemesis.lasts": ["1ms", "500ms"]}, 500_000, ["500ms"]),
     ],
 )
 def test_faults_last_up_to_half_of_a_deadline_and_a_low_limit_is_named(keys, longest_us, said):

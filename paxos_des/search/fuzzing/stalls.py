@@ -1,0 +1,64 @@
+"""Tells a cluster that is stuck from one that is only late, if the search has added the deadline.
+
+No run can prove that a cluster never recovers. So a liveness run misses at least four times the
+deadline, and a tool confirms its first stall with a much longer one before it reports it.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.failure import Failure
+from paxos_des.search.failures.fairness import Continuation
+from paxos_des.support.time_limit import TimeIsUp, seconds_left, time_limit
+
+PATIENCE = 4
+"""Each repetition of a stall has this many times the deadline of the one before."""
+CONFIRMING_EVENTS, CONFIRMING_RUNS = 60_000, 3
+"""A confirmation ends with the first run that has this many events, or after this many runs. With
+heartbeats every 50 ms, the last deadline is about ten minutes."""
+CONFIRMING_S = 60.0
+"""The limit for a hosted library, and for a livelock whose steps take longer and longer."""
+
+
+def with_longer_deadlines(scenario: Scenario, first_us: int, count: int) -> Iterator[Scenario]:
+    """Yield the scenario with growing deadlines, of which the first is longer than `first_us`."""
+    before_us = scenario.horizon_us - (scenario.liveness_deadline_us or 0)
+    for power in range(1, count + 1):
+        deadline_us = first_us * PATIENCE**power
+        yield scenario.derive(liveness_deadline_us=deadline_us, horizon_us=before_us + deadline_us)
+
+
+def recovers(scenario: Scenario, check: str, seed: int) -> bool:
+    """Return whether the stalled run of a seed meets a much longer deadline."""
+    return _recovers(scenario, check, CONFIRMING_EVENTS, partial(simulate, seed=seed))
+
+
+def recovers_when_shrunk(failure: Failure) -> bool:
+    """Return whether shrinking has turned a stuck run into one that is only late. The bug is
+    certain by now, so this gets a smaller budget.
+    """
+    extend = Continuation(failure.time_us, seed=-1).extend  # by default, timers fire together
+    again = partial(simulate, schedule=failure.schedule, extend=extend)
+    return _recovers(failure.scenario, failure.check, CONFIRMING_EVENTS // PATIENCE, again)
+
+
+@quiet_nodes()
+def _recovers(scenario: Scenario, check: str, events: int, again: Callable[..., Run]) -> bool:
+    deadline_us = scenario.liveness_deadline_us
+    assert deadline_us is not None, check
+    with (
+        suppress(InputError, NotSimulatedError, TimeIsUp),
+        time_limit(min(CONFIRMING_S, seconds_left() / 3)),  # shrinking needs time, too
+        SettingsWatch(scenario).watching(),
+    ):
+        for patient in with_longer_deadlines(scenario, deadline_us, CONFIRMING_RUNS):
+            run = again(patient, record="nothing", checks=(check,))
+            if run.verdicts[check] != "violated" or run.stats.events >= events:
+                return run.verdicts[check] == "ok"
+    return False
