@@ -58,7 +58,7 @@ class RecordedRun(Run):
 
     @cached_property
     def story(self) -> Story:
-        view, recorder = view_of(self.scenario), Recorder(has_all_checks=False)
+        view, recorder = view_of(self.scenario), Recorder()
         recorder.narrator = Narrator(self.scenario)
         return Story(self, recorder, view.wording, view.reader, entries=self._entries)
 

@@ -57,7 +57,7 @@ def _failure_of(run: Run, where: str) -> Failure:
         problem = f"only a run that violates a check can be saved, and this one is {run.verdict}"
         reject_file(where, f"{problem}. To reproduce it, call {run!r}")
     check_size(run.scenario, where)
-    found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run.checks)
+    found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run._selected)
     others = []
     for violation in run._violations:
         failure = Failure.of(run.scenario, run.schedule, violation.check, found)

@@ -36,10 +36,11 @@ def tell(
     """
     violation, checks = run.first_violation, run.checks
     view = view_of(run.scenario)
+    recorder = view.recorder(attention=attention)
     # A law says more than the first classic rule that is broken, which may be harmless.
     laws = run.scenario.definition.laws
-    has_all_checks = violation is not None and len(checks) == 1 and violation.check not in laws
-    recorder = view.recorder(has_all_checks=has_all_checks, attention=attention)
+    if violation is not None and violation.check not in laws and run._selected != checks:
+        recorder.checks = run._selected
     recorder.from_us, recorder.named = from_us, words_of_violation(violation)
     if violation is not None:
         recorder.judged_us = violation.time_us
@@ -55,6 +56,7 @@ def tell(
             cluster.env.call_at(until_us, stop_early, cluster)
 
     again = _simulate(run, schedule, checks, extend, attention)
+    again._selected = run._selected
     if schedule is None:
         again._doubt = run._doubt  # a repetition lacks the checks and warnings that caused it
     return Story(again, recorder, view.wording, view.reader, until_us)
@@ -65,7 +67,7 @@ def outline_of(run: Run) -> Story:
     enough for the summary of a passing run without overrides.
     """
     view = view_of(run.scenario)
-    recorder = Recorder(has_all_checks=False)
+    recorder = Recorder()
     recorder.narrator = Narrator(run.scenario.shifted(run.fault_offset_us))
     return Story(run, recorder, view.wording, view.reader, entries=_outline(run))
 

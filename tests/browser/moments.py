@@ -88,7 +88,7 @@ class Moments:
         vars(env)["run"] = run
 
     def _ask(self, cluster: Cluster) -> None:
-        recorder = self._view.recorder(has_all_checks=False)  # a new one knows no earlier moment
+        recorder = self._view.recorder()  # a new one knows no earlier moment
         recorder._machines = cluster.machines
         self._answers[cluster.trace.events] = {
             (name, slot): lines

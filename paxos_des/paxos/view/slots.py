@@ -18,8 +18,8 @@ from paxos_des.sim.events import DeliverEvent, DuplicateEvent, SendEvent
 class SlotRecorder(Recorder):
     """Records what the roles know, by slot."""
 
-    def __init__(self, *, has_all_checks: bool, attention: Attention = NO_ATTENTION) -> None:
-        super().__init__(has_all_checks=has_all_checks, attention=attention)
+    def __init__(self, *, attention: Attention = NO_ATTENTION) -> None:
+        super().__init__(attention=attention)
         self._slots: dict[int, Slot | None] = {}  # of each message
 
     def watch(self, cluster: Cluster) -> None:

@@ -44,8 +44,8 @@ class AttributeRecorder(Recorder):
 
     differences: list[AttributeChange]
 
-    def __init__(self, *, has_all_checks: bool, attention: Attention = NO_ATTENTION) -> None:
-        super().__init__(has_all_checks=has_all_checks, attention=attention)
+    def __init__(self, *, attention: Attention = NO_ATTENTION) -> None:
+        super().__init__(attention=attention)
         self.differences = []
         self._last: dict[NodeId, tuple[Node, dict[str, _Attribute]]] = {}
         self._snapshots: dict[NodeId, NodeState] = {}

@@ -7,7 +7,7 @@ from math import inf
 from typing import Any, NamedTuple
 
 from paxos_des.checks.check import Violation
-from paxos_des.checks.suite import CHECKS, Suite
+from paxos_des.checks.suite import Suite
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.narrator import Narrator
@@ -86,16 +86,15 @@ class Recorder:
     """Collects what the trace of a run does not say. Pass `watch` to `simulate` as `extend`.
 
     It asks the node that has just handled something, when the next event begins, about the slots
-    that this may have changed. With `has_all_checks`, it runs all checks too, which do not stop the
-    run.
+    that this may have changed. It also runs the `checks`, which do not stop the run.
     """
 
-    def __init__(self, *, has_all_checks: bool, attention: Attention = NO_ATTENTION) -> None:
+    def __init__(self, *, attention: Attention = NO_ATTENTION) -> None:
         self.changes: list[StateChange] = []  # of the states of all nodes, in order
         # For each override, the number of the trace event at which it was used.
         self.used: dict[ChoiceKey, int] = {}
         self.calls = CallRecorder(attention)
-        self._has_all_checks = has_all_checks
+        self.checks: tuple[str, ...] = ()
         self._suite: Suite | None = None
         self._machines: dict[NodeId, Machine] = {}
         self._states: defaultdict[NodeId, dict[Slot | None, tuple[Line, ...]]] = defaultdict(dict)
@@ -112,8 +111,8 @@ class Recorder:
 
     def watch(self, cluster: Cluster) -> None:
         trace = cluster.trace
-        if self._has_all_checks:
-            self._suite = make_check_suite(cluster.scenario, CHECKS, trace)
+        if self.checks:
+            self._suite = make_check_suite(cluster.scenario, self.checks, trace)
         cluster.choices.on_used = lambda key: self.used.setdefault(key, trace.events - 1)
         self.narrator = Narrator(cluster.scenario)
         self.narrator.watch(cluster)

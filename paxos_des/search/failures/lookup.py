@@ -93,7 +93,7 @@ def _file_of(name: object) -> Path:
 def _of_run(run: Run) -> Failure:
     if run.first_violation is None:
         raise FailureError(mismatch("failure", "a failed Run", f"one that is {run.verdict}"))
-    found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run.checks)
+    found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run._selected)
     failure = Failure.of(run.scenario, run.schedule, run.first_violation.check, found)
     if failure is None:
         message = "failure: the schedule of this Run alone does not reproduce its violation"
