@@ -5,6 +5,7 @@ from shell import in_process
 
 from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
 from paxos_des.search import Failure, explore, fuzz
+from paxos_des.sweep import sweep
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
@@ -73,6 +74,24 @@ def test_the_table_of_a_slot_has_its_voters_and_their_quorum():
 
 def test_the_statistics_count_the_quorums_of_the_voters():
     assert simulate(cluster()).stats.chosen_slots == 2
+
+
+class Alone(Node):
+    """It is the only voter for the requests that it gets."""
+
+    def on_request(self, request):
+        slot = request.client, request.number
+        self.emit(VoteCast(slot, 1, request, voters=[self.name]))
+        self.learned(slot, request)
+        self.reply(request)
+
+
+def test_a_sweep_has_a_quorum_while_the_voters_are_up():
+    keys = {"failed_nodes": 2, "first_contact": "node-2", "horizon": "4s"}
+
+    table = sweep({}, protocol=Alone, replications=1, ignore=["all"], **keys)
+
+    assert table["quorum_up"][0] == 1
 
 
 @pytest.mark.parametrize("checks", [["agreement"], ["agreement", "ballots"], ["safety"]])
