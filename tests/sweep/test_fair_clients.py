@@ -179,13 +179,13 @@ def test_only_sweeps_of_the_default_workload_become_sticky(tmp_path):
 
 
 def test_a_row_replays_from_its_provenance():
-    metrics = {"redirects": lambda run: run.stats.messages["Redirect"]}
+    metrics = {"events": lambda run: run.stats.events}
     table = brief_sweep({}, protocol=Redirects, metrics=metrics)
     (keys,) = scenarios_of(provenance_of(table))
 
     run = simulate(Scenario.from_dict(keys, where="table"), seed=0)
 
-    assert run.stats.messages["Redirect"] == table["redirects"][0] == 1
+    assert run.stats.events == table["events"][0]
 
 
 @pytest.mark.parametrize("routing", ["auto", "sticky", "round-robin"])

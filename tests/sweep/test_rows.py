@@ -57,7 +57,7 @@ def test_rerun_and_the_printed_command_reproduce_their_rows(seed, tmp_path):
         run = rerun(table[table["failed_acceptors"] == row.failed_acceptors], row.Index)
         answered = row.latency_us[: len(row.latency_us) - row.unanswered]
         assert set(answered) <= set(run.stats.reply_us)
-        assert run.stats.simulated_us == row.load_started_us + row.simulated_us
+        assert run.ended_us == row.load_started_us + row.simulated_us
         availabilities[run.digest] = row.availability
 
     _, printed, _ = in_process(*shlex.split(document["worst_command"])[1:], "--json")

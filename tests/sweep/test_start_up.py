@@ -477,8 +477,27 @@ def test_the_load_waits_for_a_node_that_is_still_booting(by):
     assert list(table["availability"]) == [1, 1]
 
 
-def test_nodes_that_have_nothing_to_do_do_not_delay_the_load():
-    assert sweep({}, protocol=Staggered, **BRIEF)["load_started_us"].max() < 10_000_000
+class Standby(Node):
+    def on_request(self, request):
+        self.send(self.peers, "alive")
+        self.reply(request)
+
+    def on_message(self, sender, _):
+        self.believes(sender)
+
+
+class Listens(Standby):
+    def on_start(self):
+        self.env.process(self.listen())
+
+    def listen(self):
+        while True:
+            yield self.receive(str)
+
+
+@pytest.mark.parametrize("protocol", [Staggered, Standby, Listens])
+def test_nodes_that_have_nothing_to_send_do_not_delay_the_load(protocol):
+    assert sweep({}, protocol=protocol, **BRIEF)["load_started_us"].max() < 10_000_000
 
 
 @pytest.mark.parametrize(
