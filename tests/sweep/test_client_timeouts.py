@@ -177,7 +177,6 @@ def test_only_requests_count_whose_deadline_is_after_the_takeover():
         ({"protocol": NeedsAll, "failed_nodes": 1, "failed_at": "1s"}, (0, 1)),  # a majority is up
     ],
 )
-@pytest.mark.filterwarnings("ignore:writes were answered without a quorum")
 def test_a_cluster_has_the_quorum_that_it_declares(keys, expected):
     row = row_of(keys)
 
@@ -194,7 +193,7 @@ def test_a_primary_has_its_quorum_for_phase_2_also_while_nobody_asks():
 def test_reads_prove_no_quorum():
     row = row_of({"protocol": OnlyReads, "failed_nodes": 2})
 
-    assert row["availability"] > 0 == row["quorum_up"] == row["answered_without_quorum"]
+    assert row["availability"] > 0 == row["quorum_up"] < row["answered_without_quorum"]
 
 
 CLOSED = STEADY.replace(
