@@ -1,17 +1,21 @@
 """The keys of a delay with `kind = "samples"`: a file of measured times, and how to read it."""
 
-from collections.abc import Collection
-from typing import Literal
+from typing import Literal, NoReturn
 
 import msgspec
 
-from paxos_des.errors import ScenarioError, mismatch, short_repr
+from paxos_des.errors import ScenarioError, short_repr
 from paxos_des.names import did_you_mean, fold_name
 from paxos_des.scenario import parse
 
 Measured = Literal["one-way", "round-trip"]
 _KINDS = ("count", "frequency", "share", "cumulative", "percentile")
 _HEADINGS_SHOWN = 30
+_ADVICE = {
+    "column": "the column with the times",
+    "unit": '"ns", "us", "ms" or "s"',
+    "measured": '"round-trip" or "one-way"',
+}
 
 
 def _parse_column(found: object, where: str) -> str | int:
@@ -59,28 +63,27 @@ class SampleKeys(msgspec.Struct, forbid_unknown_fields=True, frozen=True):
         """Whether they name a column that a list without a heading lacks."""
         return self.column not in (None, 1) or self.weights not in (None, "none")
 
-    def ways(self, named: Collection[str], subject: str, *, lacks_unit: bool = False) -> int:
-        """Return 2 if the times are round trips, and 1 if they are one-way delays.
-
-        `named` holds the directions that the file names. Unless `measured` or the file gives
-        exactly one, refuse the file. A missing unit is reported in the same sentence.
-        """
-        directions = [self.measured] if self.measured else named
-        missing = {"unit": '`unit` to "ns", "us", "ms" or "s"'} if lacks_unit else {}
-        if len(directions) != 1:
-            missing["direction"] = '`measured` to "round-trip" or "one-way"'
-        if missing:
-            advice = ", and ".join(missing.values())
-            message = f"{subject} have no clear {' or '.join(missing)}: set {advice}"
-            raise ScenarioError(message)
-        return 2 if "round-trip" in directions else 1
+    def settle(self, key: str, stated: set[str], where: str) -> str:
+        """Return `unit` or `measured`, or "" if it is unclear. It must fit what the file states."""
+        given = getattr(self, key)
+        if given and stated and given not in stated:
+            allowed = f"{min(stated)!r}, as the file says (omit the key, or correct the file)"
+            parse.reject(f"{where}, {key}", given, allowed)
+        return given or (min(stated) if len(stated) == 1 else "")
 
     def refuse(self, where: str, content: str, *names: str) -> None:
         """Refuse those of some keys that are set, because they cannot apply to this content."""
         for name in names:
             if getattr(self, name) is not None:
-                allowed = f"a list or a table for `{name}`: omit that key"
-                raise ScenarioError(mismatch(where, allowed, content))
+                parse.reject_described(where, content, f"a table for `{name}`: omit that key")
+
+
+def reject_missing_keys(subject: str, missing: dict[str, str]) -> NoReturn:
+    """Refuse times in one sentence. `missing` has each key, and any special advice for it."""
+    names = " or ".join(missing).replace("measured", "direction")
+    advice = "; ".join(f"`{key}` to {value or _ADVICE[key]}" for key, value in missing.items())
+    message = f"{subject} have no clear {names}: set {advice}"
+    raise ScenarioError(message)
 
 
 def list_columns(header: list[str]) -> str:

@@ -75,7 +75,7 @@ def test_each_time_counts_as_often_as_its_row_says(read, text):
     [
         ("Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n", "Count"),
         ("ms\tn\n1\t90\n5\t6\n20\t4\n", "n"),
-        ("host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n", "count"),
+        ("op,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n", "count"),
         ("delay,freq\n5,6\n1,90\n20,4\n", "freq"),
         ("delay,Anzahl\n5,6\n1,90\n20,4\n", "Anzahl"),
     ],
@@ -169,7 +169,7 @@ def test_the_delay_is_uniform_within_a_bucket(read, text):
 def test_only_the_round_trips_of_a_link_are_halved(read):
     text = HISTOGRAM.replace("sync", "rtt")
 
-    assert read(text, is_link=False) == read(text, measured="one-way") == BUCKETS
+    assert read(text, is_link=False) == BUCKETS != read(text)
 
 
 def test_a_quoted_metric_is_checked_against_its_sum(read):
@@ -250,7 +250,7 @@ def test_a_heading_a_comment_or_a_cell_gives_the_unit(read, text, time_us):
         ("delay,count\n1,\n5,\n", "line 2: expected a number"),
         ("percentile,delay\n50,\n99,\n", "`column`"),
         ("percentile\n50\n99\n", "`column`"),
-        ("bucket_ms,count\n1,90\n5,6\n", "where in its bucket"),
+        ("bucket_ms,count\n1,90\n5,6\n", "`column`.*upper_ms"),
         ("from,to,count\n1,3,90\n2,4,6\n", "buckets that do not overlap"),
         ("delay,count\n2-1,90\n3-4,6\n", "lower bound first"),
         ("delay,count\n1-2,90\n2+,6\n", "line 3: expected a range"),
@@ -300,8 +300,8 @@ def test_times_whose_meaning_is_not_certain_are_refused(read, text, says):
         "seq,delay,n\n1,1,90\n2,2,6\n3,3,4\n",
         "delay,count\n1,7\n2,7\n3,7\n",
         "timestamp,ttl,delay,threads\n1700000001,56,1,4\n1700000004,57,2,4\n1700000005,56,3,4\n",
-        "node,delay\np1,1\np2,2\np3,3\n",
-        "host,samples\na,1\nb,2\nc,3\n",
+        "probe,delay\np1,1\np2,2\np3,3\n",
+        "disk,samples\na,1\nb,2\nc,3\n",
         "duration us\n1000\n2000\n3000\n",
         "latency_usecs\n1000\n2000\n3000\n",
     ],
@@ -313,13 +313,13 @@ def test_rows_of_single_times_are_equally_likely(read, text):
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("n,delay\n1,1\n2,2\n3,3\n", "'n'.*`weights`"),
+        ("n,delay\n1,1\n9,2\n3,3\n", "'n'.*`weights`"),
         ("count,delay\n1,1\n2,2\n3,3\n", "'count'.*`weights`"),
         ("delay,Anzahl\n1,90\n2,6\n3,4\n", "'Anzahl'.*`weights`"),
         ("delay,requests\n1,90\n2,6\n3,4\n", "'requests'.*`weights`"),
         ("delay_ms,size\n1,90\n2,6\n3,4\n", "'size'.*`weights`"),
         ("delay,percent\n1,60\n2,20\n3,5\n", "'percent'.*`weights`"),
-        (",delay\n0.5,1\n0.9,2\n0.99,3\n", "column 1.*`weights`"),
+        (",delay\n0.5,1\n0.9,2\n0.99,3\n", "`weights` to 1"),
         ("delay_ms,size\n<1,3\n<2,1\n<3,2\n", "line 2: .*'delay_ms'.*'<1'"),
         ("time=2 ms\ntime=4 ms\n12.5\ntime=6 ms\n", "line 3: expected a reply"),
         ("01,0\n02,0\n03,0\n", "`column` or `weights`"),

@@ -212,7 +212,33 @@ def assert_one_sentence(error: ScenarioError) -> None:
     assert len(re.findall(": (expected|cannot) ", str(error))) == 1
 
 
-@pytest.mark.parametrize("remark", ["All times in microseconds", "# RTT (us)", "one-way,,,"])
+@pytest.mark.parametrize(
+    ("remark", "delay_us"),
+    [("All times in microseconds", 300), ("# RTT (us)", 300), ("one-way,,,", 600_000)],
+)
+def test_a_remark_can_declare_the_unit_or_the_direction(remark, delay_us, tmp_path):
+    path = written(tmp_path, f"from,Rome,Oslo\nRome,,600\nOslo,600,\n{remark}")
+    scenario = Scenario(latency_matrix=str(path), regions=CITIES)
+
+    assert delay(scenario, "leader-0", "acceptor-1") == Constant(delay_us)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "from,A,B,C\nA,,2,4\nB,2,,6\nC,4,6,\nTotal,6,8,10\n",
+        "A,B,C,from\n,2,4,A\n2,,6,B\n4,6,,C\n",
+        "from,to,RTT/2 (ms)\nA,B,1\nA,C,2\nB,C,3\n",
+    ],
+)
+def test_totals_senders_at_the_right_and_halved_times_give_the_same_matrix(text, tmp_path):
+    times_us = {("A", "B"): 2_000, ("A", "C"): 4_000, ("B", "C"): 6_000}
+    times_us |= {way[::-1]: us for way, us in times_us.items()}
+
+    assert read_round_trips(written(tmp_path, text), "file")[:2] == ({*"ABC"}, times_us)
+
+
+@pytest.mark.parametrize("remark", ["# timestamp in seconds", "# already halved"])
 def test_a_remark_that_contradicts_the_reading_is_refused(remark, tmp_path):
     with pytest.raises(ScenarioError, match="if this remark applies"):
         Scenario(latency_matrix=str(written(tmp_path, MINE + remark)), regions=CITIES)
@@ -264,7 +290,7 @@ def test_a_unit_inside_a_heading_counts(heading, delay_us, tmp_path):
 
 
 def test_a_heading_with_both_ways_to_read_it_is_refused(tmp_path):
-    path = written(tmp_path, "from,to,one-way (rtt/2)\nRome,Oslo,60\n")
+    path = written(tmp_path, "from,to,one-way ping\nRome,Oslo,60\n")
     with pytest.raises(ScenarioError, match="either 'RTT' or 'one-way'"):
         Scenario(latency_matrix=str(path), regions=CITIES)
 

@@ -50,11 +50,8 @@ def table(heading, cells, *, times=TIMES, is_sorted=False):
 @pytest.mark.parametrize(
     ("heading", "cells"),
     [
-        ("n", WITH_GAP),
-        ("n", [1, 2, 3, 4, 5, 6] * 2),
-        ("count", WITH_GAP),
-        ("count", range(101, 113)),
-        ("count", range(12, 0, -1)),
+        ("n", [9, 2, 30, 4, 1, 6] * 2),
+        ("count", range(100, 220, 10)),
         ("samples", range(120, 0, -10)),
         ("freq", [2412, 5180, 5180] * 4),
         ("frequency", [2.4, 5.2, 5.2] * 4),

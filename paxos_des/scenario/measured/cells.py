@@ -33,7 +33,7 @@ _INFINITE = re.compile(rf"(?i)\+?(?:inf|infinity|\u221e) ?(?:{_UNIT})?")
 _MAY_BE_THOUSANDS = re.compile(r"\+?[1-9][0-9]{0,2}[.,][0-9]{3}(?![0-9e.,])")
 _OTHER_SPACE = re.compile(r"[^\S ]")
 _EMPHASIS = re.compile(r"^(\*{1,3}|_{1,2}|`)([^\s*_`].{0,60}?)\1$")  # of Markdown
-_GAPS = frozenset(("", "n/a", "n.a.", "na", "#n/a", "#nv", "nan", "null", "none", "x", "?", "*"))
+_GAP = re.compile(r"(?i)|#?n/a|n\.a\.|na|#nv|nan|null|none|[x?*]|lost|(request )?timed? ?out\.?")
 _STATISTIC = "avg|mean|median|min|max|p[0-9]+(?:[._][0-9]+)?|[0-9]+th"
 _UNIT_IN_HEADING = re.compile(
     rf"(?:[(\[_/]|\bin |, |\b(?:rtt|time|latency|delay|unit:) |^)({_UNIT})(?=[)\]]|$)"
@@ -51,13 +51,20 @@ _ROUND_TRIP = re.compile(  # `pingtime` is one, but `pingora` and `pingdom` are 
     r"(?<![a-z])(rtt|round.?trip|ping(?=time|zeit|rtt|lat|del|dur|dauer|res|test|val|avg"
     rf"|(ed|er|ing|{_UNIT})?(?![a-z])))"
 )
+_HALF_TRIP = r"(rtt|round.?trip( time)?|ping) ?/ ?2\b|half.(rtt|round.?trip|ping)"
+_DECLARING = (
+    r"(?:round.?trip|one.?way|rtt|ping|response|f?sync)s?(?:.time\b)?|latenc(?:y|ies)|times"
+    r"|(?:delay|duration|value|result|unit)s?|from \S+ to \S+|between \S+ and \S+"
+    r"|measured|all|are|the|in"
+)
+"""All that a comment may contain beside a unit, if it is to declare a unit or a direction."""
 _OTHER_QUANTITY = re.compile(
     r"(?<![a-z])(km|miles|distance|loss|bandwidth|count|[kmg](bps|bit))(?![a-z])"
 )
 _OTHER_UNIT = re.compile(r"(?:[(\[_]|\bin )(minutes|hours|days|ticks|cycles|picoseconds)[)\]]?$")
 _COMMENT = re.compile(r"^[ \t]*#+[ \t]*(.*)", re.MULTILINE)
 _JSON = re.compile(r'\s*(\{\s*["}]|\[\s*[\[{"\]])')
-_SPACE = re.compile(r"\s*")
+_NOT_SPACE = re.compile(r"\S")
 
 
 class TableRow(NamedTuple):
@@ -97,11 +104,10 @@ def split_rows(lines: Sequence[tuple[int, str]], where: str) -> list[TableRow]:
                 rows.append(TableRow(lines[reader.line_num - 1][0], cells))
     except csv.Error as error:
         parse.reject(f"{where}, line {lines[reader.line_num - 1][0]}", str(error), "a row of cells")
-    wide = (cells for _, cells in rows if sum(map(bool, cells)) > 1)
-    starts = [next(at for at, cell in enumerate(cells) if cell) for cells in wide]
-    margin = (
-        min(starts[len(starts) // 2 - 1 :]) if starts[1:] else 0
-    )  # a title may begin further left
+    # A title may begin further left than the table, and rows below merged cells further right.
+    filled = [[at for at, cell in enumerate(cells) if cell] for _, cells in rows]
+    most = max(2, *map(len, filled), 0)
+    margin = min((one[0] for one in filled if len(one) == most), default=0)
     return [
         row if any(row.cells[:margin]) else TableRow(row.line, row.cells[margin:]) for row in rows
     ]
@@ -122,8 +128,8 @@ def json_values(text: str, where: str) -> list[Any]:
     )
     values, end = [], 0
     try:
-        while (space := _SPACE.match(text, end)) and space.end() < len(text):
-            value, end = decoder.raw_decode(text, space.end())
+        while start := _NOT_SPACE.search(text, end):
+            value, end = decoder.raw_decode(text, start.start())
             values.append(value)
     except (ValueError, RecursionError) as error:
         problem = f"it is {TOO_DEEP}" if isinstance(error, RecursionError) else error
@@ -147,7 +153,7 @@ def is_infinite(cell: str) -> bool:
 
 
 def is_gap(cell: str) -> bool:
-    return cell.strip("-\u2013\u2014").casefold() in _GAPS
+    return _GAP.fullmatch(cell.strip("-\u2013\u2014")) is not None
 
 
 def says_round_trip(heading: str) -> bool:
@@ -156,8 +162,9 @@ def says_round_trip(heading: str) -> bool:
 
 def directions_in(labels: Iterable[str]) -> set[str]:
     """Return the directions that some headings or remarks name, as values of `measured`."""
-    text = " ".join(labels)
-    named = {"one-way": re.search("one.?way", fold_name(text)), "round-trip": says_round_trip(text)}
+    text = re.sub(f"(?i){_HALF_TRIP}", "one-way", " ".join(labels))
+    is_halved = re.search("one.?way|halved", fold_name(text))
+    named = {"one-way": is_halved, "round-trip": says_round_trip(text)}
     return {direction for direction, is_named in named.items() if is_named}
 
 
@@ -165,6 +172,18 @@ def units_in(labels: Iterable[str]) -> set[str]:
     """Return the units that some headings or remarks name, each as `ns`, `us`, `ms` or `s`."""
     sizes_us = {UNITS_US.get(unit_in(label)) for label in labels}
     return {unit for unit in ("ns", "us", "ms", "s") if UNITS_US[unit] in sizes_us}
+
+
+def declared(remark: str, own_words: str = "") -> str:
+    """Return a comment such as `All RTTs are in us` as a heading, and any other as "".
+
+    `timestamp in seconds` declares nothing, unless `timestamp` is among the `own_words`.
+    """
+    rest = re.sub(rf"(?<![a-z])(?:{_DECLARING})(?![a-z])", " ", fold_name(remark))
+    words = set(re.findall(r"[^\W_]+", rest))
+    units = words & UNITS_US.keys()
+    is_about_more = words - units - {*own_words.split()} or len(units) > 1 or " US" in remark
+    return "" if is_about_more else f"({''.join(units)}) {remark}"
 
 
 def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:

@@ -18,6 +18,7 @@ from paxos_des.scenario.measured.cells import (
     TableRow,
     TimeFormat,
     comments_in,
+    declared,
     directions_in,
     in_line,
     is_gap,
@@ -29,7 +30,7 @@ from paxos_des.scenario.measured.cells import (
     units_in,
 )
 from paxos_des.scenario.measured.matrix_json import json_cells
-from paxos_des.scenario.measured.sample_columns import says_time, words_of
+from paxos_des.scenario.measured.sample_columns import STATISTIC, says_time, words_of
 from paxos_des.support.text import numbered_lines
 
 CITIES_MAX = 300
@@ -99,19 +100,19 @@ def require_city_count(count: int, where: str) -> None:
 def _unit_and_factor(headings: list[str], remarks: list[str], where: str) -> tuple[str, int]:
     """Return the unit of the times, and the factor that turns them into round trips.
 
-    The last heading that names a unit gives it. Without any, the times are round trips in ms, and a
-    comment or footnote must not say otherwise.
+    The last heading that names a unit gives it, or else a remark that declares one. Without any,
+    the times are round trips in ms, and no other comment or footnote may suggest otherwise.
     """
-    units = next(filter(None, (units_in([heading]) for heading in reversed(headings))), set())
-    directions = directions_in(headings)
-    if len(directions) > 1:
-        parse.reject(where, " ".join(headings).strip(), "a header with either 'RTT' or 'one-way'")
+    declarations = [declared(remark, "time") for remark in remarks]
+    units = next(filter(None, (units_in([one]) for one in headings[::-1])), units_in(declarations))
+    directions = directions_in(headings) or directions_in(declarations)
+    if len(directions) > 1 or len(units) > 1:
+        said = " ".join([*headings, *filter(declared, remarks)]).strip()
+        parse.reject(where, said, "one unit, and either 'RTT' or 'one-way'")
     for remark in remarks:
         has_other_unit = not units and units_in([remark]) - {"ms"}
         if has_other_unit or (not directions and directions_in([remark]) == {"one-way"}):
-            advice = (
-                "if this remark applies, make it the first line, without '#'; if not, remove it"
-            )
+            advice = "if this remark applies, say so in the header; if not, write 'RTT (ms)' there"
             parse.reject(where, remark, f"round trips in ms: {advice}")
     return min(units, default="ms"), 2 if "one-way" in directions else 1
 
@@ -136,10 +137,14 @@ def _of_json(text: str, where: str) -> _Table:
 
 
 def _matrix(rows: Sequence[TableRow], where: str) -> _Table:
+    named = [at for at, cell in enumerate(rows[-1].cells) if not (is_time(cell) or is_gap(cell))]
+    if (at := min(named, default=0)) and rows[-1].cells[at] in rows[0].cells:  # the senders' column
+        rows = [TableRow(line, one[at : at + 1] + one[:at] + one[at + 1 :]) for line, one in rows]
     start = _header_index(rows, where)
     header = rows[start]
     body = [row for row in rows[start + 1 :] if any(row.cells[1:]) and row.cells != header.cells]
     corner, *columns = header.cells
+    body = [row for row in body if row.at(0) in columns or not STATISTIC.fullmatch(row.at(0))]
     require_city_count(max(len(body), sum(map(bool, columns))), where)
     if corner not in columns and corner in (row.cells[0] for row in body) and corner:
         corner, columns = "", header.cells  # R writes no cell above the names of the rows

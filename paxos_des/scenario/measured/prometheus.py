@@ -8,14 +8,14 @@ from typing import NamedTuple
 
 from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.cells import UNITS_US, directions_in, require_measured
+from paxos_des.scenario.measured.cells import UNITS_US, directions_in, require_measured, units_in
 from paxos_des.scenario.measured.distributions import (
     counts_of_cumulative,
     delay_of_buckets,
     delay_of_percentiles,
     time_text,
 )
-from paxos_des.scenario.sample_keys import SampleKeys
+from paxos_des.scenario.sample_keys import SampleKeys, reject_missing_keys
 from paxos_des.sim.delays import Quantiles
 from paxos_des.support.text import numbered_lines
 
@@ -49,10 +49,14 @@ def prometheus_delay(text: str, keys: SampleKeys, where: str, *, is_link: bool) 
         parse.reject(where, listed, allowed)
     (((name, _), lines),) = found.items()
     units = [word for word in re.split(r"[\W_]", name.lower()) if word in UNITS_US]
-    directions = directions_in([name]) if is_link else ["one-way"]
-    subject = f"{where}: the times of {short_repr(name)}"
-    ways = keys.ways(directions, subject, lacks_unit=not (units or keys.unit))
-    unit_us = Fraction(UNITS_US[keys.unit or units[-1]], ways)
+    unit = keys.settle("unit", units_in(units[-1:]), where)
+    measured: str = keys.measured or "one-way"
+    if is_link:
+        measured = keys.settle("measured", directions_in([name]), where)
+    if not (unit and measured):
+        missing = {key: "" for key, value in (("unit", unit), ("measured", measured)) if not value}
+        reject_missing_keys(f"{where}: the times of {short_repr(name)}", missing)
+    unit_us = Fraction(UNITS_US[unit], 2 if measured == "round-trip" else 1)
     if any(line.part == "le" for line in lines):
         return _of_histogram(lines, unit_us, where)
     times = [

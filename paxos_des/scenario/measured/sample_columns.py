@@ -1,7 +1,7 @@
 """Decides from the header and the keys which columns hold the times and their weights.
 
-The numbers in a column never choose between two meanings. If the words leave a choice, or the
-numbers contradict the words, the table is refused, and the message names the key to set.
+A column that counts the rows is a row number. Otherwise, numbers never choose between two meanings:
+if the words leave a choice, or the numbers contradict them, the table is refused.
 """
 
 import re
@@ -9,12 +9,11 @@ from collections.abc import Iterable
 from fractions import Fraction
 from functools import cached_property
 from itertools import pairwise
-from typing import NoReturn
 
-from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.errors import short_repr
 from paxos_des.names import fold_name
 from paxos_des.scenario.measured.cells import is_time, says_round_trip, unit_in
-from paxos_des.scenario.sample_keys import SampleKeys, list_columns
+from paxos_des.scenario.sample_keys import SampleKeys
 
 WEIGHTS = {
     "percentile": "percentile, percentiles, quantile, quantiles, pctl",
@@ -41,6 +40,9 @@ SOME_BOUND = re.compile(
 MIDDLE = re.compile(r"\b(mid|middle|midpoint|center|centre)\b")
 _FIRST_OF_PAIR = re.compile(r"\b(lower|low|lo|from|start|begin|left|min|ge|gt)\b")
 _SECOND_OF_PAIR = re.compile(r"\b(upper|high|hi|to|end|stop|right|max|le|lt)\b")
+_PLAIN_NUMBER = re.compile(r"[0-9]{1,15}(\.[0-9]*)?(e\+[0-9]{1,2})?")
+_CLOCK = re.compile(r"\d:\d\d|\d{4}-\d\d-\d\d|^1\d{9}(\d{3})*(\.\d+)?$")  # or Unix time
+NOT_BY_CHANCE = 8  # from this many rows on, a pattern in a column is no accident
 _LATENCY = re.compile(r"rtt|round.?trip|latency|delay")
 _TIME_WORD = re.compile(r"rtt|trips?\b|latency|delay|ping|sync|duration|\b(ms|lat|time|value)\b")
 _KINDS = {one.replace(" ", ""): kind for kind in WEIGHTS for one in WEIGHTS[kind].split(", ")}
@@ -77,37 +79,65 @@ class SampleColumn:
         return any(is_time(cell.rstrip("% ")) or RANGE.fullmatch(cell) for cell in {*self.cells})
 
     @cached_property
+    def integers(self) -> list[int]:
+        """The numbers in the column if all are whole, even those that numpy writes as `1.0e+00`."""
+        numbers = [float(cell) for cell in self.cells if _PLAIN_NUMBER.fullmatch(cell)]
+        return [int(one) for one in numbers] if all(map(float.is_integer, numbers)) else []
+
+    @cached_property
+    def counts_rows(self) -> bool:
+        """Whether the numbers are 1, 2, 3 and so on, from any start. In a longer table, they may
+        skip lost pings, start again or be shuffled, and a first column may be called `count`.
+        """
+        is_long = len(self.integers) >= NOT_BY_CHANCE
+        steps = [high - low for low, high in pairwise(self.integers)]
+        is_steady = {*steps} == {1} or steps.count(1) > max(3, len(steps) / 2)
+        is_complete = is_long and {*self.integers} == {*range(1, len(steps) + 2)}
+        kinds = (None, "unclear", "count" if is_long and not self.at else None)
+        return (is_steady or (is_complete and {*steps} != {-1})) and kind_of(self.heading) in kinds
+
+    @cached_property
+    def marks_rows(self) -> bool:
+        """Whether the column gives the number of each row, or its time of day."""
+        return self.counts_rows or all(map(_CLOCK.search, self.cells[:2]))
+
+    @cached_property
     def kind(self) -> str | None:
         """The kind of weights that the heading names, or that labels such as `p99` show."""
         kind = kind_of(self.heading)
-        if kind in (None, "share") and _names_percentiles(self.cells):
+        if kind in (None, "share") and not self.marks_rows and _names_percentiles(self.cells):
             return "percentile"
         is_text = (cell[:1].isalpha() and not named_share(cell) for cell in self.cells)
-        return None if all(is_text) else kind
+        return None if self.counts_rows or all(is_text) else kind
 
 
-def time_columns(columns: list[SampleColumn], keys: SampleKeys, where: str) -> list[SampleColumn]:
-    """Return the column with the times, or the two with the lower and upper bounds of buckets."""
+def time_columns(
+    columns: list[SampleColumn], keys: SampleKeys, where: str
+) -> list[list[SampleColumn]]:
+    """Return each way to find the times: in one column, or in two with the bounds of buckets."""
     header = [one.heading for one in columns]
     named, (weights, _) = keys.column_in(header, where), keys.weights_in(header, where)
     rest = [one for one in columns if one.at != weights and (one.has_numbers or _is_timed(one))]
+    rest = [one for one in rest if not (kind_of(one.heading) and one.counts_rows)]
     plain = [one for one in rest if not kind_of(one.heading)]
     is_histogram = keys.weights != "none" and (weights is not None or len(plain) < len(rest))
     for low, high in pairwise(plain) if is_histogram else ():
         timed = {one.at for one in plain if says_time(one.heading)} if named is None else {named}
         is_pair = _FIRST_OF_PAIR.search(low.words) and _SECOND_OF_PAIR.search(high.words)
         if is_pair and timed <= {low.at, high.at}:  # unlike the nodes in `from,to,delay,count`
-            return [low, high]
+            return [[low, high]]
     if named is not None:
-        return [columns[named]]
+        return [[columns[named]]]
+    # 1, 2, 3 are the times of a histogram, unless a heading gives those to another column.
+    unnumbered = [one for one in plain if not one.counts_rows or _is_duration(one)]
+    if any(says_time(one.heading) for one in unnumbered):
+        plain = unnumbered
     found = _likely_times(plain, is_histogram=is_histogram) if rest[1:] else rest or columns
-    if len(found) != 1 or found[0].kind in ("percentile", "cumulative"):
-        message = (
-            f"{where}: cannot tell which of the columns {list_columns(header)} has the times: "
-            "set `column`"
-        )
-        raise ScenarioError(message)
-    return found
+    return [[one] for one in found if one.kind not in ("percentile", "cumulative")]
+
+
+def _is_duration(column: SampleColumn) -> bool:
+    return bool(unit_in(column.heading) or _LATENCY.search(column.words) or are_bounds([column]))
 
 
 def _is_timed(column: SampleColumn) -> bool:
@@ -144,40 +174,36 @@ def _is_index(column: SampleColumn) -> bool:
     return not (column.at or column.heading) and all(map(str.isdecimal, column.cells))
 
 
-def weight_column(
+def weight_columns(
     columns: list[SampleColumn], times: list[SampleColumn], keys: SampleKeys, where: str
-) -> tuple[SampleColumn, str] | None:
-    """Return the column with the weights and their kind, or None if each row is one sample."""
-    header = [one.heading for one in columns]
+) -> tuple[list[SampleColumn], str]:
+    """Return the columns that claim to hold weights, and their kind. A log has none."""
     if keys.weights:
-        at, kind = keys.weights_in(header, where)
-        return None if at is None else (columns[at], kind or columns[at].kind or "count")
+        at, kind = keys.weights_in([one.heading for one in columns], where)
+        if at is None:
+            return [], ""
+        return [columns[at]], (kind or columns[at].kind or "count").replace("unclear", "count")
     others = [one for one in columns if one not in times]
-    is_log = any(OF_LOG.search(one.words) and one.varies for one in others) and not are_bounds(
-        times
-    )
-    for kind in ["percentile"] if is_log else WEIGHTS:
+    is_log = any(OF_LOG.search(one.words) and one.varies for one in others)
+    for kind in ["percentile"] if is_log and not are_bounds(times) else WEIGHTS:
         if found := [one for one in others if one.kind == kind]:
-            if found[1:] or (kind == "unclear" and not are_bounds(times)):
-                reject_weights(found[0], header, where)
-            return found[0], kind
-    return None
+            return found, kind
+    return [], ""
 
 
-def unexplained_columns(others: list[SampleColumn]) -> list[SampleColumn]:
-    """Return the columns of numbers that could be weights under a heading that is not listed."""
-    if any(OF_LOG.search(one.words) and one.varies for one in others):
+def unexplained_columns(others: list[SampleColumn], *, is_sorted: bool) -> list[SampleColumn]:
+    """Return the columns that could be weights under a heading that is not listed.
+
+    Unless the times are sorted, only integers could, and beside a row number only falling ones.
+    """
+    marks = [one for one in others if one.varies and (one.marks_rows or OF_LOG.search(one.words))]
+    if any(not one.counts_rows or OF_LOG.search(one.words) for one in marks):
         return []
-    unknown = (one for one in others if not (says_time(one.heading) or _is_aside(one)))
-    return [one for one in unknown if one.varies and one.has_numbers]
-
-
-def reject_weights(column: SampleColumn, header: list[str], where: str) -> NoReturn:
-    message = (
-        f"{where}: cannot tell whether column {column.name} holds weights (the columns are "
-        f'{list_columns(header)}): set `weights` to the column that does, or to "none"'
-    )
-    raise ScenarioError(message)
+    unknown = [one for one in others if not (says_time(one.heading) or _is_aside(one))]
+    found = [one for one in unknown if one.varies and one.has_numbers and not one.counts_rows]
+    if any(one.heading for one in marks) and not is_sorted:
+        found = [one for one in found if one.integers == sorted(one.integers, reverse=True)]
+    return [one for one in found if is_sorted or all(map(str.isdecimal, one.cells))]
 
 
 def are_bounds(times: list[SampleColumn]) -> bool:
@@ -187,22 +213,16 @@ def are_bounds(times: list[SampleColumn]) -> bool:
 
 
 def _names_percentiles(cells: list[str]) -> bool:
-    """Whether most rows are statistics. In a log, operations such as `max` and `sum` repeat."""
+    """Whether the rows are statistics. In a log, operations such as `max` and `sum` repeat."""
     distinct = {*cells}
-    if len(distinct) == len(cells) and _has_two_statistics(cells):
+    is_unique = len(distinct) == len(cells)
+    labels = [cell.partition(" (")[0] for cell in cells] if is_unique else []  # without a unit
+    usual = [one for one in labels if STATISTIC.fullmatch(one) or _TYPICAL.fullmatch(one)]
+    if usual and (usual[1:] or any(map(OTHER_STATISTIC.fullmatch, labels))):
         return True
-    is_summary = len(distinct) == len(cells) and any(map(STATISTIC.fullmatch, cells))
-    if not is_summary and not (len(distinct) > 1 and any(map(_TYPICAL.search, distinct))):
+    if not usual and not (len(distinct) > 1 and any(map(_TYPICAL.search, distinct))):
         return False
     return 2 * sum(bool(STATISTIC.fullmatch(one) or named_share(one)) for one in cells) > len(cells)
-
-
-def _has_two_statistics(cells: list[str]) -> bool:
-    """Whether one label is a usual statistic, and another label is any statistic."""
-    labels = [cell.partition(" (")[0] for cell in cells]  # without a unit
-    usual = [one for one in labels if STATISTIC.fullmatch(one) or _TYPICAL.fullmatch(one)]
-    others = [one for one in labels if OTHER_STATISTIC.fullmatch(one)]
-    return bool(usual) and len(usual) + len(others) > 1
 
 
 def summary_labels(labels: Iterable[str]) -> list[str]:

@@ -7,8 +7,10 @@ from fractions import Fraction
 from itertools import islice, product
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.cells import UNITS_US, require_measured
+from paxos_des.scenario.measured.cells import UNITS_US, require_measured, units_in
 from paxos_des.scenario.measured.disk_tools import disk_times, fio_quantiles
 from paxos_des.scenario.measured.distributions import (
     delay_of_counts,
@@ -17,8 +19,9 @@ from paxos_des.scenario.measured.distributions import (
 )
 from paxos_des.scenario.measured.prometheus import prometheus_delay
 from paxos_des.scenario.measured.sample_delay import table_delay
+from paxos_des.scenario.measured.sample_rows import require_one_host
 from paxos_des.scenario.measured.sample_table import SAMPLES_ALLOWED, read_table
-from paxos_des.scenario.sample_keys import SampleKeys
+from paxos_des.scenario.sample_keys import SampleKeys, reject_missing_keys
 from paxos_des.sim.delays import SAMPLES_MAX, Empirical, Quantiles
 from paxos_des.support.files import short_path
 from paxos_des.support.text import DATA_BYTES_MAX, numbered_lines, warn_about_input
@@ -78,6 +81,7 @@ def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
     """Return the delay of a file. By default, only the times of a link can be round trips."""
     if keys.unit and keys.unit not in UNITS_US:
         parse.reject("unit", keys.unit, "one of ns, us, ms, s")
+    keys = replace(keys, unit=min(units_in([keys.unit or ""]), default=None))
     path = Path(keys.file)
     where = f"file {short_path(path)}"
     text = parse.read_text(path, where, DATA_BYTES_MAX, any_code_page=True)
@@ -95,10 +99,11 @@ def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
     if not times:
         return table_delay(read_table(text, keys, where), text, is_link=is_link)
     keys.refuse(where, "the output of a tool", "column", "unit", "weights")
-    if of_disk or not is_link:
-        ways = keys.ways(["one-way"], where)
-    else:
-        ways = keys.ways(["round-trip"] if _OF_PING.search(text) else [], f"{where}: the times")
+    is_ping = is_link and not of_disk
+    if is_ping and not (keys.measured or _OF_PING.search(text)):
+        reject_missing_keys(f"{where}: the times", {"measured": ""})
+    ways = 2 if keys.measured == "round-trip" or (is_ping and not keys.measured) else 1
+    if is_ping:
         report_lost_pings(_lost_share(text, sum(count for _, count in times)), ways, where)
     return delay_of_counts([(time_us / ways, count) for time_us, count in times], where)
 
@@ -155,15 +160,10 @@ def _replies(text: str, where: str) -> Iterator[tuple[str, str, str]]:
             rows.append((number, line.strip()))
     senders = list(filter(None, map(_SENDER.match, heads)))
     for part in ("address", "name"):
-        _require_one_host({one[part].rstrip(":,") for one in senders if one[part]}, where)
+        require_one_host({one[part].rstrip(":,") for one in senders if one[part]}, where)
     if replies and rows and not is_sure:
         allowed = "a reply of ping: if this is a table, name its `column`"
         parse.reject(f"{where}, line {rows[0][0]}", rows[0][1], allowed)
-
-
-def _require_one_host(hosts: set[str], where: str) -> None:
-    if len(hosts) > 1:
-        parse.reject(where, sorted(hosts), "the times of one host: save a file for each link")
 
 
 def _of_fping(text: str, where: str) -> _Times:
@@ -179,7 +179,7 @@ def _of_fping(text: str, where: str) -> _Times:
     for host, listed in () if replies else _FPING_SUMMARY.findall(text):
         replies.update((host, time[0]) for time in re.finditer(_NUMBER, listed))
     require_few_samples(replies.total(), where)
-    _require_one_host({host for host, _ in replies}, where)
+    require_one_host({host for host, _ in replies}, where)
     return [(_time_us(number, "ms", where), count) for (_, number), count in replies.items()]
 
 

@@ -5,16 +5,18 @@ is an error.
 """
 
 import re
+from dataclasses import dataclass
+from functools import cached_property
 from itertools import islice, pairwise, product
-from typing import NamedTuple, NoReturn
+from typing import NoReturn
 
 from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
     UNITS_US,
     TableRow,
+    declared,
     in_line,
-    is_gap,
     is_infinite,
     is_time,
     split_rows,
@@ -45,12 +47,15 @@ _SPACED_CELLS = (
 """A cell between spaces: a word with its unit, a word, or all words up to two spaces."""
 _TIME_LABEL = re.compile(r"time=(?<![^\n,;|\t\"]time=)(?=\d)")
 """The start of a cell that was cut from the output of `ping`: `time=28.6`."""
-_IF_TWO = 'for two columns, set `column` or `weights` to 2; for one, only `weights` to "none"'
+_FENCE = re.compile(r"^ *(?:```|~~~).*", re.MULTILINE)  # of Markdown
+_LAST_COMMENT = re.compile(r'^ *"?(#+ *+)(.*)\n\s*^([^#\n].*)', re.MULTILINE)
+_TOP = 10_000  # the header is among this many characters
 
 _Lines = list[tuple[int, str]]
 
 
-class SampleTable(NamedTuple):
+@dataclass(frozen=True)
+class SampleTable:
     """The rows of a file, what the scenario says about it, and its name for messages."""
 
     titles: list[str]
@@ -58,7 +63,9 @@ class SampleTable(NamedTuple):
     body: list[TableRow]
     keys: SampleKeys
     where: str
+    doubts: dict[str, str]  # the keys that its layout calls for, each with advice
 
+    @cached_property
     def columns(self) -> list[SampleColumn]:
         return [
             SampleColumn(at, heading, [row.at(at) for row in self.body])
@@ -73,16 +80,17 @@ class SampleTable(NamedTuple):
 
 
 def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
-    lines = list(islice(numbered_lines(_TIME_LABEL.sub("", text)), SAMPLES_MAX + 2))
+    text = _with_commented_header(_FENCE.sub("", _TIME_LABEL.sub("", text)))
+    lines = list(islice(numbered_lines(text), SAMPLES_MAX + 2))
     require_few_samples(len(lines) - 1, where)
     lines[1:2] = [one for one in lines[1:2] if not re.fullmatch("-{3,}", one[1].strip())]
     cells = [(at, cell) for at, line in lines if (cell := line.strip(' \t\xa0;"').rstrip('",'))]
     start = next((at for at, (_, cell) in enumerate(cells) if _is_sample(cell)), len(cells))
+    doubts = {}
     if cells[1:] and cells[0][1] == "0":  # pandas calls a column without a name so
         start += keys.column == "0"
         if not (keys.column or keys.weights) and "." in cells[1][1]:
-            advice = 'set `column` to "0" if this line is one, or else to 1'
-            parse.reject(f"{where}, line {cells[0][0]}", "0", f"a heading: {advice}")
+            doubts["column"] = '"0" if the first line is a heading, or else to 1'
     (*titles, (line, heading)), body = cells[:start] or [(0, "")], cells[start:]
     is_named = isinstance(keys.column, str) and fold_name(keys.column) == fold_name(heading)
     above = [
@@ -90,18 +98,40 @@ def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
     ]
     are_rows = any(re.search(r"[,;|\t]| \d", cell) for _, cell in above) or (start > 0 and not body)
     names = (name for _, cell in cells[:start] if "," in cell for name in cell.split(","))
-    are_rows = are_rows or any(map(kind_of, names))
+    labelled = [cell for _, cell in cells[:start] if re.search(r"[,;|\t]\d", cell)]  # above `;103`
+    are_rows = are_rows or bool(labelled[1:]) or any(map(kind_of, names))
     if are_rows or (body and not is_named and _has_columns(heading, lines[-len(body) :], keys)):
         return _of_rows(lines, keys, where)
-    gaps = ((at, cell) for at, cell in body if not cell[-1].isdigit() and is_gap(cell))
     if titles and says_time(titles[-1][1]) and re.search(r"\s[\d.,]+$", heading) and not is_named:
         above.append((line, heading))  # `about 12.5` below the real heading
-    for number, cell in above or gaps:
+    for number, cell in above:
         parse.reject(f"{where}, line {number}", cell, SAMPLES_ALLOWED)
-    if not (is_named or keys.weights or (unit_in(heading) and "," in lines[-1][1])):
-        _require_one_column(lines[-len(body) :], where)
+    is_list = is_named or keys.weights or (unit_in(heading) and "," in lines[-1][1])
+    if not is_list and _may_be_pairs(lines[-len(body) :]):
+        doubts["weights"] = '"none" for decimal commas; for two columns, `column` or `weights` to 2'
     rows = [TableRow(number, [cell]) for number, cell in body]
-    return SampleTable([title for _, title in titles], TableRow(line, [heading]), rows, keys, where)
+    above_header = [title for _, title in titles]
+    return SampleTable(above_header, TableRow(line, [heading]), rows, keys, where, doubts)
+
+
+def _with_commented_header(text: str) -> str:
+    """Uncomment a header such as `# seq,rtt_ms`: it is directly above the rows, and fits them."""
+    for found in _LAST_COMMENT.finditer(text, 0, _TOP):
+        hashes, comment, row = found.groups()
+        mark = next((one for one in ";|\t," if one in row), "")
+        if (hashes.endswith("  ") and not mark) or comment.startswith((mark or '"', '"')):
+            comment = ("No." if mark else "No. ") + comment  # `#` is itself a heading
+        names, cells = (
+            one.replace('"', "").split(mark) if mark else re.findall(_SPACED_CELLS[0], one)
+            for one in (comment, row)
+        )
+        fits = len(names) == len(cells) and any(map(_is_sample, cells))
+        has_header = any(mark in line for _, line in numbered_lines(text[: found.start()]))
+        may_be_prose = is_time(row.strip()) or (not mark and declared(comment))  # as above `12,5`
+        is_prose = any(map(is_time, names)) or (may_be_prose and f"{mark} " in comment.strip())
+        if fits and not (has_header or is_prose):
+            return text[: found.start(1)] + comment + text[found.end(2) :]
+    return text
 
 
 def _is_sample(cell: str) -> bool:
@@ -118,11 +148,10 @@ def _has_columns(heading: str, body: _Lines, keys: SampleKeys) -> bool:
     return are_pairs and bool(keys.need_columns() or is_known or not all(are_times))
 
 
-def _require_one_column(lines: _Lines, where: str) -> None:
-    """Refuse numbers such as `7,12` whose left parts may be row numbers or a histogram's times."""
+def _may_be_pairs(lines: _Lines) -> bool:
+    """Whether the left parts of numbers like `7,12` may be row numbers or a histogram's times."""
     lefts = [int(one[1]) for _, line in lines if (one := re.match(r"\s*(\d{1,15})(,| +)\d", line))]
-    if 1 < len(lefts) == len(lines) and all(left < after for left, after in pairwise(lefts)):
-        parse.reject(f"{where}, line {lines[0][0]}", lines[0][1], f"decimal points: {_IF_TWO}")
+    return 1 < len(lefts) == len(lines) and all(left < after for left, after in pairwise(lefts))
 
 
 def _of_rows(lines: _Lines, keys: SampleKeys, where: str) -> SampleTable:
@@ -133,13 +162,18 @@ def _of_rows(lines: _Lines, keys: SampleKeys, where: str) -> SampleTable:
     if rows and not start and (is_named or rows[0].cells == ["", "0"]):
         start = 1  # a header with a number, as pandas' `delay,0`
     is_split = spaced or (rows and re.search("[,;\t|]", dict(lines)[rows[max(start - 1, 0)].line]))
-    if not is_split or not (start or keys.column or keys.need_columns()):
+    doubts = {} if start or keys.column or keys.need_columns() else {"column": ""}
+    if not is_split or (doubts and not re.fullmatch(r"[^ =]*\d[^ =]*", "".join(rows[0].cells))):
         advice = "a table needs a heading for each cell of a row, or a number as `column`"
         if summary_labels(line for _, line in lines):
             advice = f"if this is a summary, {AS_QUANTILES}"
         parse.reject(f"{where}, line {lines[0][0]}", lines[0][1], f"{SAMPLES_ALLOWED}: {advice}")
     header = rows[start - 1] if start else TableRow(0, [""] * len(rows[0].cells))
     body = [row for row in rows[start:] if row.cells != header.cells]
+    for title, row in pairwise(rows[start:]):
+        is_new = not any(title.cells[1:]) and title.cells not in (one.cells for one in rows[:start])
+        if row.cells == header.cells and is_new:
+            parse.reject(f"{where}, line {title.line}", title.cells[0], "one table in each file")
     for row in body:
         if any(row.cells[len(header.cells) :]):
             allowed = f"a row of {len(header.cells)} cells, as the header has"
@@ -149,7 +183,7 @@ def _of_rows(lines: _Lines, keys: SampleKeys, where: str) -> SampleTable:
     if is_header and {*units} <= {"", *UNITS_US}:
         names = zip(above.pop().cells, units, strict=True)  # the header has a row of units below it
         header.cells[:] = (f"{name} ({unit})" if unit in UNITS_US else name for name, unit in names)
-    return SampleTable([" ".join(row.cells) for row in above], header, body, keys, where)
+    return SampleTable([" ".join(row.cells) for row in above], header, body, keys, where, doubts)
 
 
 def _split_at_spaces(lines: _Lines, keys: SampleKeys, where: str) -> list[TableRow]:
@@ -160,7 +194,8 @@ def _split_at_spaces(lines: _Lines, keys: SampleKeys, where: str) -> list[TableR
     known = [any(says_time(word) or named_share(word) for word in one) for one in words]
     tops = (at for at, (one, below) in enumerate(pairwise(timed)) if below and not one)
     misfit = top = next((at for at in tops if known[at] or not any(timed[:at])), 0)
-    is_table = any(timed[top : top + 2]) and (known[top] or keys.column or keys.need_columns())
+    is_known = known[top] or keys.column or keys.need_columns() or all(map(is_time, words[top]))
+    is_table = any(timed[top : top + 2]) and is_known
     if not is_table or _SEPARATOR.search(lines[top][1]):  # prose has spaces and numbers, too
         return []
     for in_body, in_header in product(_SPACED_CELLS, repeat=2):

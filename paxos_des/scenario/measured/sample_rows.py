@@ -1,0 +1,75 @@
+"""Finds the rows of a table that are not measurements of one link: summaries and failed probes."""
+
+import re
+from collections import Counter
+
+from paxos_des.names import fold_name
+from paxos_des.scenario import parse
+from paxos_des.scenario.measured.sample_columns import STATISTIC, SampleColumn, summary_labels
+from paxos_des.scenario.measured.sample_table import AS_QUANTILES, SampleTable
+
+_HOST = re.compile(
+    r"(?:(?:host|server|node|peer|target|dest|destination|dst|source|src|remote|from|to|link|ip"
+    r"|addr|address|endpoint|url)(?: ?(?:name|id))? ?)+"
+)
+_PLACE = re.compile(r"(?:\w+ )?(?:region|zone|site|city|location|dc|datacenter)")
+_ADDRESS = re.compile(r"\d+(\.\d+){3}(:\d+)?|[\da-f:]+::\S*|\S+\.(com|net|org|example|lan|local)")
+_FAILURE = "timed?.?out|lost|dropped|fail|failed|failure|error|no reply|down|.*unreachable"
+_FAILED = re.compile(
+    rf".*=(request )?({_FAILURE})\.?|(is )?({_FAILURE})=(true|yes|1)|status.*=(408|504)"
+    r"|(success|ok|received|reachable)=(false|no|0)|error=(?!(n[oau]\w*|n/a|false|ok)$)[a-z].*"
+)
+"""A heading and a cell, as in `status=timeout`."""
+
+
+def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
+    """Return the lines of failed probes. Refuse summaries, two hosts, and an unknown status."""
+    lines: set[int] = set()
+    for column in table.columns:
+        if column.at not in others or not column.varies or column.kind == "percentile":
+            continue
+        _require_no_summary(table, column)
+        cells = {cell.lower() for cell in column.cells} - {""}
+        is_host = _HOST.fullmatch(column.words) and (column.integers or not column.has_numbers)
+        is_place = _PLACE.fullmatch(column.words) and len(cells) < len(column.cells)
+        if is_host or is_place or all(map(_ADDRESS.fullmatch, cells)):
+            require_one_host({fold_name(cell).rstrip(".") for cell in cells}, table.where)
+        failed = {cell for cell in cells if _FAILED.fullmatch(f"{column.words}={cell}")}
+        if column.words in ("status", "outcome", "success") or cells & {"ok", "success"}:
+            rest = [cell for cell in cells - failed if not re.fullmatch(r"[1-5]\d\d", cell)]  # HTTP
+            if rest[1:]:
+                advice = "write 'lost' for a failed probe, or remove the column"
+                parse.reject(table.where, sorted(rest), f"one status in {column.name}: {advice}")
+        if failed:
+            lines |= {row.line for row in table.body if row.at(column.at).lower() in failed}
+    return lines
+
+
+def require_one_host(hosts: set[str], where: str) -> None:
+    if len(hosts) > 1:
+        parse.reject(where, sorted(hosts), "the times of one host: save a file for each link")
+
+
+def _require_no_summary(table: SampleTable, column: SampleColumn) -> None:
+    """Refuse a row such as `Total`, or one whose label is unlike the others, in any language."""
+    is_confirmed, last = table.keys.weights == "none", column.cells[-1]
+    if not is_confirmed and (found := summary_labels(column.cells)):
+        advice = f'{AS_QUANTILES}, or set `weights` to "none" if each row is one sample'
+        parse.reject(table.where, found[0], f"single times, not a summary: {advice}")
+    counts, forms = Counter(column.cells), [_form(cell) for cell in column.cells[:100]]
+    usual = forms[1] if forms.count(forms[1]) >= max(2, len(forms) / 3) else ""
+    is_label = usual and not column.kind and (not column.at or column.marks_rows)
+    for name, count in counts.items():  # in a log, operations such as `max` and `sum` repeat
+        is_odd = is_label and (name == last or name[:1].isalpha()) and _form(name) != usual
+        is_outlier = is_label and name == last and len(counts) == 2 and usual == "a"  # noqa: PLR2004
+        is_doubtful = count == 1 and (is_odd or is_outlier or STATISTIC.fullmatch(name))
+        is_certain = (is_odd and usual[0] == "0") or name.lower() in ("total", "average")
+        if is_certain or (is_doubtful and not is_confirmed):
+            row = table.body[-1 if name == last else column.cells.index(name)]
+            advice = "" if is_certain else ', or set `weights` to "none"'
+            table.reject(row, name, f"a measured time, not a summary: remove this row{advice}")
+
+
+def _form(cell: str) -> str:
+    """Return `0:0:0` for `09:00:01`, and `a` for any words."""
+    return re.sub(r"\d[\d.,]*", "0", re.sub(r"[^\W\d][^\d]*", "a", cell))

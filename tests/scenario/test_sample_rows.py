@@ -1,0 +1,173 @@
+"""Row numbers, comments, summaries, failed probes and hosts in a table of measured times."""
+
+import re
+
+import pytest
+
+from paxos_des import Scenario
+from paxos_des.errors import ScenarioError
+
+pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
+RTTS_MS = [32, 30, 41, 36, 28, 50, 34, 44, 38]
+DELAYS_US = tuple(sorted(500 * one for one in RTTS_MS))
+
+
+@pytest.fixture
+def read(tmp_path):
+    def delays_us(text, **keys):
+        (file := tmp_path / "times.csv").write_text(text, encoding="utf-8")
+        return Scenario(delay={"kind": "samples", "file": str(file), **keys}).delay.delays_us
+
+    return delays_us
+
+
+def log(header, row="{0},{1}", numbers=range(1, 10)):
+    return "\n".join([header, *map(row.format, numbers, RTTS_MS), ""])
+
+
+@pytest.mark.parametrize("heading", ["trial", "n", "No.", "#", "count", "ping"])
+@pytest.mark.parametrize(
+    "numbers",
+    [
+        range(9),
+        range(101, 110),
+        [1, 2, 3, 5, 6, 7, 8, 11, 12],
+        [1, 2, 3] * 3,
+        [3, 2, 7, 5, 1, 9, 4, 8, 6],
+    ],
+)
+def test_a_column_that_counts_the_rows_is_a_row_number(read, heading, numbers):
+    assert read(log(f"{heading},rtt_ms", numbers=numbers)) == DELAYS_US
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "rtt_ms,count\n1,2\n2,1\n3,0\n",
+        "bin,rtt_ms,count\n1,1,2\n2,2,1\n3,3,0\n",
+        "# rtt_ms count\n1.0e+00 2.0e+00\n2.0e+00 1.0e+00\n",
+    ],
+)
+def test_consecutive_numbers_leave_a_histogram_a_histogram(read, text):
+    assert read(text) == (500, 500, 1_000)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        log("# seq,rtt_ms"),
+        log("# Oslo, in May\n# trial rtt (ms)", "{0:.18e} {1:.18e}"),
+        log('"#";"RTT (ms)"', "{0};{1}"),
+        log("#   RTT (ms)", "{0}   {1}"),
+        log("# commit_rtt_ms", "{1}"),
+        log("# RTT, ms", "{1},0"),
+        log("# ping from Oslo to Rome\n# All values are in milliseconds.", "{1}"),
+        log("seq,rtt_ms\n# warm, quiet"),
+        log("```csv\nseq,rtt_ms") + "```\n",
+        log("rtt_ms,seq", "{1},{0}") + "Measured in Oslo\n",
+        log("seq,rtt_ms") + "10\n",
+        log("host,seq,rtt_ms", ",{0},{1}").replace("\n,", "\noslo,", 1),
+        log("seq,status,rtt_ms", "{0},200,{1}").replace("3,200", "3,404"),
+        log("trial,size,rtt_ms", "{0},{1}0,{1}"),
+    ],
+)
+def test_an_ordinary_log_is_read_without_a_warning(read, text):
+    assert read(text) == DELAYS_US
+
+
+@pytest.mark.parametrize(
+    ("text", "keys"),
+    [
+        (log("# timestamp in seconds\ntimestamp,rtt"), "unit"),
+        (log("# timestamp in seconds", "{1}"), "unit measured"),
+        (log("# duration in seconds\nduration,rtt", "{0}.5,{1}"), "unit"),
+        (log("Timeout (s): 2\nseq,rtt"), "unit"),
+        (log("# ping results, already halved\ndelay_ms", "{1}"), "measured"),
+        (log("# RTT / 2\ndelay_ms", "{1}"), "measured"),
+        (log("count,pings"), "unit"),
+        (log("", "{0},{1}.5"), "column unit measured"),
+        (log("", "{0} {1}.5"), "column unit measured"),
+        ("delay,Anzahl\n1,90\n2,6\n", "unit measured weights"),
+        ("wait,Anzahl\n1,90\n2,6\n", "column unit measured weights"),
+        ("rank,rtt_ms,Anzahl\n1,5,90\n2,3,6\n3,9,1\n", "weights"),
+    ],
+)
+def test_one_refusal_names_every_missing_key(read, text, keys):
+    with pytest.raises(ScenarioError) as refused:
+        read(text)
+
+    assert {*re.findall(r"`(\w+)`", str(refused.value))} == {*keys.split()}
+
+
+@pytest.mark.parametrize(
+    ("text", "key", "value"),
+    [
+        ("one_way_us,count\n100,5\n200,3\n", "unit", "ms"),
+        ("rtt_ms\n10\n", "measured", "one-way"),
+        ("# one-way delays in us\n10\n", "unit", "ms"),
+        ('rtt_seconds_bucket{le="2"} 9\nrtt_seconds_bucket{le="+Inf"} 9\n', "unit", "ms"),
+    ],
+)
+def test_a_key_that_contradicts_the_file_is_refused(read, text, key, value):
+    with pytest.raises(ScenarioError, match=f"{key}: .*'{value}'"):
+        read(text, **{key: value})
+
+
+@pytest.mark.parametrize("label", ["Summe", "\u03a3", "95%", ""])
+@pytest.mark.parametrize("row", ["{0};{1}", "09:00:0{0};{1}", "probe{0};{1}", "get;{1}"])
+def test_a_summary_is_refused_in_any_language(read, label, row):
+    text = log("Nr;RTT (ms)", row)
+
+    assert read(text) == DELAYS_US
+    with pytest.raises(ScenarioError, match="line 11"):
+        read(f"{text}{label};37\n")
+
+
+def test_the_sum_below_a_list_is_refused(read):
+    with pytest.raises(ScenarioError, match="line 11"):
+        read(log("rtt_ms", "{1}") + str(sum(RTTS_MS)))
+
+
+@pytest.mark.parametrize(
+    ("heading", "usual", "last"),
+    [
+        ("status", "ok", "timeout,1000"),
+        ("Status", "Success", "TimedOut,0"),
+        ("success", "True", "False,-1"),
+        ("lost", "0", "1,1000"),
+        ("error", "", "connection refused,3"),
+        ("note", "", ",timeout"),
+    ],
+)
+def test_a_failed_probe_is_a_lost_ping(read, heading, usual, last):
+    text = log(f"seq,{heading},rtt_ms", f"{{0}},{usual},{{1}}") + f"10,{last}\n"
+
+    with pytest.warns(UserWarning, match="10% of the pings"):
+        assert read(text) == DELAYS_US
+
+
+@pytest.mark.parametrize(
+    ("heading", "first", "second"),
+    [
+        ("host", "a", "b"),
+        ("dst_ip", "a", "b"),
+        ("peer", "1", "2"),
+        ("region", "eu", "us"),
+        ("Ziel", "192.0.2.7", "192.0.2.8"),
+        ("Ergebnis", "ok", "verloren"),
+    ],
+)
+def test_two_hosts_and_an_unknown_status_are_refused(read, heading, first, second):
+    text = log(f"seq,{heading},rtt_ms", f"{{0}},{first},{{1}}")
+
+    assert read(text) == DELAYS_US
+    with pytest.raises(ScenarioError, match=f"'{first}', '{second}'"):
+        read(f"{text}10,{second},300\n")
+
+
+def test_two_tables_with_different_titles_are_refused(read):
+    oslo, rome = (log(f"{city}\nseq,rtt_ms") for city in ("Oslo", "Rome"))
+
+    assert read(oslo + oslo) == tuple(sorted(2 * DELAYS_US))
+    with pytest.raises(ScenarioError, match=r"line 12.*'Rome'"):
+        read(oslo + rome)
