@@ -365,7 +365,7 @@ def stuck_commands(seeds):
             yield Command.of_line(report.late_command("--no-shrink"))
         drawn = draw_scenario(fitter, seed).replace(**down)
         if simulate(drawn, seed=seed, schedule=()).verdict == "violated":
-            yield Command.of_line(StuckRun(drawn, seed, 0, 0).command)
+            yield Command.of_line(StuckRun(drawn, seed, "").command)
 
 
 @pytest.mark.usefixtures("few_watched_steps")
