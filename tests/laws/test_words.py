@@ -1,6 +1,7 @@
 """No name of a field or an operation, and no text of a result, decides a verdict or a number."""
 
 import sys
+from dataclasses import replace
 from itertools import count
 from types import ModuleType
 
@@ -9,7 +10,7 @@ from hypothesis import given, settings
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import NotSimulatedError
-from paxos_des.search import explore, fuzz
+from paxos_des.search import Failure, explore, fuzz, replay_failure
 from paxos_des.sweep import sweep
 from paxos_des.testing import assert_safe, runs
 
@@ -206,6 +207,15 @@ def test_replies_hide_no_stuck_cluster_in_a_search(code, name, verdict):
     )
 
     assert report.verdict == verdict
+
+
+@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.parametrize(("name", "verdict"), [("Store", "ok"), ("Sheds", "unknown")])
+def test_replies_are_no_fix_for_a_stuck_cluster(code, name, verdict):
+    failure = Failure.of(Scenario(protocol=code.Refuses, **STUCK), (), "liveness")
+    fixed = failure.scenario.replace(protocol=getattr(code, name))
+
+    assert replay_failure(replace(failure, scenario=fixed, original=None)).verdict == verdict
 
 
 def test_replies_hide_no_stuck_cluster_in_a_test(code):

@@ -515,8 +515,6 @@ def test_only_a_start_that_outlasts_the_warm_up_is_too_slow(start, expected):
 class Declines(Node):
     """node-2 needs node-1 for each write. After 100 ms without it, it declines."""
 
-    params: ClassVar = {"refusal": "no"}
-
     def on_start(self):
         self.waiting = set()
 
@@ -529,7 +527,7 @@ class Declines(Node):
     def decline(self, request):
         yield self.env.timeout(0.1)
         if request in self.waiting:
-            self.reply(request, self.params["refusal"])
+            self.refuse(request)
 
     def on_message(self, sender, request):
         if self.name == "node-1":
@@ -545,20 +543,18 @@ CUT = {"faults": [{"at": "1s", "cut": ["node-1", "node-2"]}]}
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.parametrize(
-    ("keys", "refusal", "availability"),
+    ("keys", "availability"),
     [
-        ({}, "no", 1),
-        ({"failed_nodes": 1}, "no", 1),
-        ({"failed_nodes": 2}, "error", 0),
-        ({"failed_nodes": 2}, "no", 0),
-        ({"failed_nodes": 2, "failed_at": "1s", "warm_up": "0s"}, "no", 0.5),
-        (CUT, "error: no quorum", 0.5),
-        (CUT, "NotLeader", 0.5),
+        ({}, 1),
+        ({"failed_nodes": 1}, 1),
+        ({"failed_nodes": 2}, 0),
+        ({"failed_nodes": 2, "failed_at": "1s", "warm_up": "0s"}, 0.5),
+        (CUT, 0.5),
     ],
     ids=str,
 )
-def test_a_refusal_is_not_service(keys, refusal, availability):
-    keys = {"params": {"refusal": refusal}, "replications": 2, "diagnose": False} | keys
+def test_a_refusal_is_not_service(keys, availability):
+    keys = {"replications": 2, "diagnose": False} | keys
 
     table = sweep({}, protocol=Declines, **keys)
 
@@ -585,7 +581,7 @@ class Table(Node):
 
     def on_request(self, request):
         if self.now > self.params["closes_at"]:
-            return self.reply(request, "error: closed")
+            return self.refuse(request)
         keys, result = on_table(self.keys, request.operation)
         if keys != self.keys:
             self.keys = keys
@@ -704,16 +700,18 @@ class NeedsHeartbeats(Node):
         self.heard_s = self.now
 
     def on_request(self, request):
-        self.reply(request, "done" if self.now < self.heard_s + 0.02 else "no leader")
+        if self.now < self.heard_s + 0.02:
+            self.reply(request, "done")
+        else:
+            self.refuse(request)
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize(
-    "parts", [[["node-0"], ["node-1"], ["node-2"]], [["node-2"], ["node-0", "node-1"]]], ids=str
-)
-def test_refusals_behind_a_partition_are_one_long_stall(parts):
-    faults = [{"at": "1s", "partition": parts}]
-    keys = {"interarrival_min": "20ms", "interarrival_max": "20ms", "diagnose": False}
+@pytest.mark.parametrize("retries", ["on", "off"])
+def test_refusals_behind_a_partition_are_one_long_stall(retries):
+    faults = [{"at": "1s", "partition": [["node-0"], ["node-1"], ["node-2"]]}]
+    keys = {"client_retries": retries}
+    keys |= {"interarrival_min": "20ms", "interarrival_max": "20ms", "diagnose": False}
 
     table = sweep({}, protocol=NeedsHeartbeats, faults=faults, replications=2, **keys)
 
