@@ -21,7 +21,16 @@ def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any
     keys = document["scenario"]
     if document.get("version") == _WITH_TWO_ROUNDS and keys.get("warm_start") == "on":
         document = {**document, "scenario": {**keys, "saved_start": "two-rounds"}}
+    document = {**document, "found": _without_baselines(document["found"])}
     return {key: value for key, value in document.items() if key != "core"}
+
+
+def _without_baselines(found: Mapping[str, Any]) -> dict[str, Any]:
+    """Omit the notes in which releases up to 0.14 said how often the buggy code got stuck."""
+    obsolete = {"no answer to", "schedules before"}
+    if isinstance(found.get("progress"), Mapping):  # a string is the user's own note
+        obsolete.add("progress")
+    return {key: value for key, value in found.items() if key not in obsolete}
 
 
 def rules_of_failure(keys: Mapping[str, Any], version: object, violated_us: int) -> int:

@@ -19,7 +19,7 @@ from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Nack, Prepare
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search import fuzz
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS, SCHEDULES_BEFORE
+from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS
 from paxos_des.search.fixes import deadlocks, verdict
 from paxos_des.search.fixes.search_again import Searched
 from paxos_des.search.fixes.verdict import replay_failure
@@ -243,7 +243,7 @@ def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("unanswered", "expected"), [(0, "unknown"), (300, "ok")])
 def test_the_schedules_before_a_failure_count_in_place_of_short_runs(unanswered, expected):
-    found = {SCHEDULES_BEFORE: {"all": 1_000, "unanswered": unanswered}}
+    found = {"schedules before": {"all": 1_000, "unanswered": unanswered}}
 
     replayed = replay_failure(replace(with_fix(failure_of({}), resend=0), found=found))
 
@@ -260,7 +260,7 @@ def test_a_failure_notes_the_schedules_before_it():
     (bug,) = fuzz(COPIES, range(6, 300), protocol=WrongAfterLoss, max_failures=1, shrink=False).bugs
 
     found = bug.failure.found
-    assert found[SCHEDULES_BEFORE] == {"all": found["seed"] - 6, "unanswered": 0}
+    assert found["schedules before"] == {"all": found["seed"] - 6, "unanswered": 0}
 
 
 def test_the_command_says_why_progress_is_not_judged(tmp_path):

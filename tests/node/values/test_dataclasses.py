@@ -198,4 +198,4 @@ def test_a_rare_difference_fails_a_search_and_both_remedies_work(kind, verdict):
         report = fuzz(Scenario(protocol=Member, nodes=2), 150, jobs=1, shrink=False)
 
     assert report.verdict == verdict
-    assert ("`_commands`" in str(report.warnings)) == (kind is Entry)
+    assert ("`_commands`" in str(report.diagnostics)) == (kind is Entry)
