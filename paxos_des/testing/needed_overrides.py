@@ -45,7 +45,7 @@ def needed_overrides(
 
 
 def _is_unsafe(run: Run) -> bool:
-    return not all(is_stall(run.scenario, one) for one in run._violations)
+    return not all(is_stall(run, one) for one in run._violations)
 
 
 def _reduced(start: Run, failing_run: FailingRun, budget: WorkBudget) -> tuple[Scenario, Schedule]:
@@ -94,6 +94,6 @@ class _TestOracle(Oracle):
             return None
         if any(self._found.verdicts[one.check] != "violated" for one in run._violations):
             return None
-        if not all(is_dead(run, one) for one in run._violations if is_stall(run.scenario, one)):
+        if not all(is_dead(run, one) for one in run._violations if is_stall(run, one)):
             return None
         return replace(possible, at_us=run.ended_us)

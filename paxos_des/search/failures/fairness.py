@@ -14,8 +14,7 @@ them. So another run counts only if
 - the correct protocol passes it, if the protocol is a variant of one.
 
 An invariant can also express a deadline. The fairness constraints therefore apply if it fails at
-the end of the run, or if it reads `now` or `wall_clock` directly and fails after the random faults
-have ended.
+the end of the run, or if it reads a node's clock and fails after the random faults have ended.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -31,7 +30,7 @@ from paxos_des.cluster.faults.effects import Hold
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import ScenarioError
-from paxos_des.names import group_of, invariant_name
+from paxos_des.names import group_of
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
@@ -44,7 +43,6 @@ from paxos_des.sim.events import (
     NemesisEvent,
     TraceEvent,
 )
-from paxos_des.support.reachable_code import ReachableCode
 
 Schedule = tuple[Choice, ...]
 
@@ -57,23 +55,21 @@ _FREE_KEYS = (
 """Progress may rely on any other key. `Reductions.sizes` adds those of a protocol."""
 
 
-def is_stall(scenario: Scenario, violation: Violation) -> bool:
+def is_stall(source: Run | Failure, violation: Violation) -> bool:
     """Return whether a violation says that something has not happened in time.
 
-    Besides checks with a deadline, that may be an invariant that reads a clock, unless it is
-    violated while the nemesis is at work.
+    Besides checks with a deadline, that may be an invariant whose failing call has read a node's
+    clock, unless it is violated while the nemesis is at work.
     """
+    scenario = source.scenario
     if is_final_check(scenario, violation.check, violation):
         return True
-    invariants = (one for kind in scenario.definition.classes for one in kind.invariants)
-    return (scenario.nemesis is None or violation.time_us >= scenario.nemesis.until_us) and any(
-        invariant_name(one) == violation.check and _may_read_clock(one) for one in invariants
-    )
-
-
-def _may_read_clock(invariant: Callable[..., object]) -> bool:
-    code = ReachableCode(invariant, follows_classes=False)  # it may name a class of nodes
-    return any(map(code.may_use, ("now", "wall_clock")))
+    if violation.check not in scenario.definition.declared.invariant_names:
+        return False
+    if scenario.nemesis is not None and violation.time_us < scenario.nemesis.until_us:
+        return False
+    run = source.replay() if isinstance(source, Failure) else source
+    return violation.check in run._timed_invariants
 
 
 class Continuation(NamedTuple):
