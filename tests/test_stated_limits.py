@@ -89,7 +89,6 @@ def enforced_limits():
         "`explore`, by default": [
             exploring[key].default for key in ("max_seconds", "max_memory_mib")
         ],
-        "inbox of a started process": constants("node.runtime.inbox", "KEPT_MAX"),
         "hosted library": [
             scaled("hosting.files.file_system", "_FILE_BYTES_MAX", 1024 * MIB),
             *constants("hosting.network.sockets", "DATAGRAM_BYTES_MAX"),

@@ -7,7 +7,6 @@ import pytest
 import simpy
 
 from paxos_des import Node, Request, Scenario, simulate
-from paxos_des.node.runtime import inbox
 
 pytestmark = pytest.mark.smoke
 A, B, C = KINDS = [NamedTuple(name, [("number", int)]) for name in "ABC"]
@@ -101,8 +100,7 @@ def test_a_handler_gets_what_no_process_waits_for_as_after_an_interrupt():
     assert got == [("role", 0), ("handler", 1), ("handler", 2)]
 
 
-def test_a_full_inbox_drops_the_oldest_message_of_that_type_and_says_so(monkeypatch):
-    monkeypatch.setattr(inbox, "KEPT_MAX", 2)
+def test_an_inbox_keeps_a_long_backlog():
     got = []
 
     def role(node):
@@ -113,10 +111,12 @@ def test_a_full_inbox_drops_the_oldest_message_of_that_type_and_says_so(monkeypa
     class Late(Node):
         def on_start(self):
             self.start_process(role(self))
-            for message in (B(0), A(1), A(2), A(3)):
-                self.send(self.name, message)
+            for number in range(10_500):
+                self.send(self.name, A(number))
 
-    assert (run_of(Late).reached, got) == ({"full inbox drops A": 1}, [0, 2, 3])
+    run_of(Late)
+
+    assert got == list(range(10_500))
 
 
 @pytest.mark.parametrize("fault", ["crash", "pause"])
