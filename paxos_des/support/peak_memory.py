@@ -37,6 +37,5 @@ def memory_limit_bytes() -> int | None:
     return limit if limit != resource.RLIM_INFINITY and _STATISTICS.exists() else None
 
 
-def raise_if_memory_is_short(limit_bytes: int) -> None:
-    if int(_STATISTICS.read_bytes().split()[0]) * mmap.PAGESIZE > limit_bytes - _RESERVE_BYTES:
-        raise MemoryError
+def is_memory_short(limit_bytes: int) -> bool:
+    return int(_STATISTICS.read_bytes().split()[0]) * mmap.PAGESIZE > limit_bytes - _RESERVE_BYTES
