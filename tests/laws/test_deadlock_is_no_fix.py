@@ -1,5 +1,5 @@
-"""A replay is not ok if the fix gets stuck in seeds where the code with the bug went on. It names
-such a seed. A fix that is only slower, or that waits as the old code did, stays ok.
+"""A replay is not ok if the fix gets stuck in a run that `fuzz` would make, and it names that run.
+A fix that is only slower stays ok.
 """
 
 import json
@@ -19,11 +19,10 @@ from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Nack, Prepare
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search import fuzz
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS
+from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, PROGRESS
 from paxos_des.search.fixes import deadlocks, verdict
 from paxos_des.search.fixes.search_again import Searched
 from paxos_des.search.fixes.verdict import replay_failure
-from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing.failures import assert_fixed
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
@@ -49,6 +48,7 @@ class Copier(Node):
     """
 
     invariants = (never_wrong,)
+    nodes_needed = 3
     params = {"has_bug": False, "resend": 0.05, "acks": 2, "extra": 0}  # noqa: RUF012 - copied
     is_wrong = False
 
@@ -111,14 +111,11 @@ CIRCUMSTANCES = (
 @pytest.fixture(autouse=True)
 def _few_runs(monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", EVENTS)
-    monkeypatch.setattr(deadlocks, "PATIENCE_EVENTS", 20_000)
 
 
 def failure_of(keys, **params):
-    """Return a failure of safety with the notes that shrinking adds."""
     scenario = COPIES.replace(params={"has_bug": True, **params}, **keys)
-    failure = Failure.of(scenario, (), "never-wrong")
-    return replace(failure, found=shrink(failure, runs_max=0).failure.found)
+    return Failure.of(scenario, (), "never-wrong")
 
 
 def judge_progress(failure):
@@ -128,12 +125,6 @@ def judge_progress(failure):
 def with_fix(failure, **params):
     params = {**dict(failure.scenario.params), "has_bug": False, **params}
     return replace(failure, scenario=failure.scenario.replace(params=params))
-
-
-def without_note(failure):
-    return replace(
-        failure, found={key: one for key, one in failure.found.items() if key != PROGRESS}
-    )
 
 
 def drawn_keys(number):
@@ -162,6 +153,7 @@ def test_a_fix_that_stops_after_a_lost_message_is_not_ok_and_the_seed_shows_it(n
 
 @pytest.mark.sampled(every=5)
 @in_each_circumstance
+@pytest.mark.usefixtures("stalls_confirmed")
 def test_a_fix_that_is_only_slower_is_ok(number):
     keys, random = drawn_keys(number)
     fix = {"resend": random.choice((3, 30, 100)), "extra": random.randint(1, 9)}
@@ -171,115 +163,45 @@ def test_a_fix_that_is_only_slower_is_ok(number):
     assert replayed.verdict == "ok", replayed.reason
 
 
-@pytest.mark.sampled(every=3)
-@in_each_circumstance
-def test_a_fix_may_wait_for_ever_in_other_seeds_if_the_old_code_did(number):
-    keys, random = drawn_keys(number)
-    failure = failure_of(keys, resend=0)
-
-    progress = judge_progress(with_fix(failure, extra=random.randint(1, 9)))
-
-    assert (progress.stuck, progress.is_judged) == (None, False)
-    assert "with the bug, in " in progress.sentence
-
-
-def test_a_fix_may_not_get_stuck_far_more_often_than_the_old_code():
-    lossy = [{"from": "node-*", "to": "node-*", "drop": 0.07}]
-    failure = failure_of({"links": lossy}, resend=0, acks=1)
-    assert failure.found[PROGRESS]["stuck"]
-
-    assert judge_progress(with_fix(failure, acks=2)).stuck is not None
-
-
-@pytest.mark.parametrize(("deadline", "is_stuck"), [("none", False), ("1s", True)])
-def test_a_fix_may_wait_for_a_node_that_is_down_unless_a_deadline_forbids_it(deadline, is_stuck):
-    keys = {"liveness_deadline": deadline, "faults": [{"at": "0s", "fail": "node-0"}]}
-
-    progress = judge_progress(with_fix(failure_of(keys, acks=1), acks=2))
-
-    assert (progress.stuck is not None) == is_stuck, progress
-
-
-def test_a_deadline_that_only_the_search_has_added_does_not_judge_a_fix():
-    keys = {"liveness_deadline": "1s", "faults": [{"at": "0s", "fail": "node-0"}]}
-    failure = failure_of(keys, acks=1)
-    found = failure.found | {BEFORE_VARYING: {"liveness_deadline": "none"}}
-    fix = with_fix(replace(failure, found=found), acks=2)
-
-    replayed = replay_failure(replace(fix, original=fix))
-
-    assert replayed.verdict == "ok", replayed.reason
-
-
-@pytest.mark.sampled(every=3)
-@pytest.mark.parametrize("note", [None, 3, {"seeds": 10**9}, {"stuck": "all"}])
-def test_without_a_readable_note_stuck_seeds_are_counted_but_decide_nothing(note):
-    failure = with_fix(failure_of({}), resend=0)
-
-    progress = judge_progress(replace(failure, found={PROGRESS: note}))
-
-    assert (progress.stuck, progress.sentence[:30]) == (None, "not checked: requests are left")
-
-
-def test_a_user_can_say_that_progress_is_not_needed():
-    failure = with_fix(failure_of({"liveness_deadline": "1s"}), resend=0)
-
-    progress = judge_progress(replace(failure, found={PROGRESS: "not needed"}))
-
-    assert (progress.stuck, progress.is_judged) == (None, False)
-
-
-@pytest.mark.parametrize(("stuck", "is_stuck"), [([], True), ([1, 4, 8, 9, 15, 21, 22], False)])
-def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
-    note = {"seeds": 25, "stuck": stuck, "undecided": []}
-    rare = [{"from": "node-*", "to": "node-*", "drop": 0.005}]
-    failure = with_fix(failure_of({"links": rare}), resend=0)
-
-    progress = judge_progress(replace(failure, found={PROGRESS: note}))
-
-    assert (progress.stuck is not None) == is_stuck, progress
-
-
 @pytest.mark.sampled(every=2)
-@pytest.mark.parametrize(("unanswered", "expected"), [(0, "unknown"), (300, "ok")])
-def test_the_schedules_before_a_failure_count_in_place_of_short_runs(unanswered, expected):
-    found = {"schedules before": {"all": 1_000, "unanswered": unanswered}}
+@pytest.mark.parametrize("note", [{"seeds": 25, "stuck": [1, 4, 8], "undecided": []}, 3])
+def test_the_baseline_of_an_old_file_excuses_no_stall(note):
+    failure = replace(failure_of({}, resend=0), found={PROGRESS: note})
 
-    replayed = replay_failure(replace(with_fix(failure_of({}), resend=0), found=found))
-
-    assert replayed.verdict == expected, replayed.reason
+    assert judge_progress(with_fix(failure)).stuck is not None
 
 
-class WrongAfterLoss(Copier):
-    def on_timer(self, timer):
-        self.is_wrong = bool(self.queue) and self.number == 2 and self.random.random() < 0.2
-        super().on_timer(timer)
+class AsksOnePeer(Copier):
+    """It could do without either peer, but waits for the first."""
+
+    nodes_needed = ("node-2", 2)
+
+    def on_message(self, sender, message):
+        if isinstance(message, Copy) or sender == "node-0" or not self.params["extra"]:
+            super().on_message(sender, message)
 
 
-def test_a_failure_notes_the_schedules_before_it():
-    (bug,) = fuzz(COPIES, range(6, 300), protocol=WrongAfterLoss, max_failures=1, shrink=False).bugs
+@pytest.mark.parametrize(("extra", "expected"), [(0, "ok"), (1, "unknown")])
+def test_a_fix_may_not_depend_on_a_node_that_the_protocol_can_spare(extra, expected):
+    scenario = Scenario.named("own").replace(
+        protocol=AsksOnePeer, params={"has_bug": True, "acks": 1}, nodes=3, requests=3
+    )
+    (bug,) = fuzz(scenario, 5, max_failures=1, shrink=False).bugs
 
-    found = bug.failure.found
-    assert found["schedules before"] == {"all": found["seed"] - 6, "unanswered": 0}
+    assert replay_failure(with_fix(bug.failure, extra=extra)).verdict == expected
 
 
-def test_the_command_says_why_progress_is_not_judged(tmp_path):
-    with_fix(failure_of({}, resend=0), extra=1).save(file := tmp_path / "bug.json")
+@pytest.mark.parametrize(
+    "found", [{PROGRESS: "not needed"}, {DEFAULT_SEARCH: ["liveness_deadline"]}], ids=str
+)
+def test_the_command_says_that_the_user_has_waived_progress(found, tmp_path):
+    replace(with_fix(failure_of({}), resend=0), found=found).save(file := tmp_path / "bug.json")
 
     code, printed, _ = in_process("replay", str(file), "--trust")
     document = json.loads(in_process("replay", str(file), "--trust", "--json")[1])
 
     assert (code, document["progress_judged"]) == (0, False)
     assert f"progress {document['progress']}" in " ".join(printed.split())
-    assert document["progress"].startswith("not checked: ")
-
-
-@pytest.mark.sampled(every=2)
-@pytest.mark.parametrize(("setting", "code"), [("horizon=3s", 3), ("requests=20", 0)])
-def test_the_note_is_about_the_scenario_that_was_searched(setting, code, tmp_path):
-    with_fix(failure_of({}), resend=0).save(file := tmp_path / "bug.json")
-
-    assert in_process("replay", str(file), "--trust", "--set", setting)[0] == code
 
 
 # Variants of Paxos.
@@ -319,7 +241,7 @@ class GivesUpAfterNack(Leader):
 
 
 @pytest.mark.unbudgeted("main use")
-@pytest.mark.usefixtures("few_watched_steps")
+@pytest.mark.usefixtures("few_watched_steps", "stalls_confirmed")
 def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     search = "fuzz duel --check agreement --strategy random-delays --seeds 0:200 --jobs 1"
@@ -341,12 +263,10 @@ def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path
 
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("fix", [VotesOnce, GivesUpAfterNack])
-def test_a_failure_without_a_note_is_compared_with_correct_paxos(fix):
-    failure = without_note(Failure.load(saved_schedule("ignores-accepted-values")))
+def test_a_variant_must_make_progress_where_paxos_does(fix):
+    failure = Failure.load(saved_schedule("ignores-accepted-values"))
 
-    replayed = replay_failure(fixed(failure, fix))
-
-    assert (replayed.stuck is not None, "; multi-paxos " in replayed.reason) == (True, True)
+    assert replay_failure(fixed(failure, fix)).stuck is not None
 
 
 class PromisesOnce(Acceptor):
@@ -362,14 +282,6 @@ def test_a_variant_is_judged_even_if_no_deadline_fits_the_scenario_of_its_failur
     failure = replace(failure, found={BEFORE_VARYING: {"nemesis": nemesis}})
 
     assert replay_failure(fixed(failure, PromisesOnce)).stuck is not None
-
-
-def test_short_runs_in_which_paxos_waits_too_do_not_excuse_a_variant():
-    note = {"seeds": 5, "stuck": [0, 1, 2, 3, 4], "short": True}
-    failure = Failure.load(saved_schedule("ignores-accepted-values"))
-    failure = replace(failure, found={BEFORE_VARYING: {"failed_acceptors": 2}, PROGRESS: note})
-
-    assert judge_progress(fixed(failure, PromisesOnce)).stuck is not None
 
 
 class SendsTwice(Acceptor):

@@ -9,7 +9,7 @@ from paxos_des.search.failures.fairness import calm_scenario
 from paxos_des.search.failures.similar_runs import OtherBugs, scenario_as_found
 
 SEEDS = 3
-"""An answer has to come in one of so many runs."""
+"""The check has to pass in one of this many runs."""
 REQUESTS_PER_CLIENT = 10
 """They have at most so many requests."""
 END_US = 15_000_000
