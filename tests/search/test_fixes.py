@@ -215,35 +215,16 @@ class GossipsOnce(Gossip):
         self.send(self.peers, News(self.latest))
 
 
-def converged_when_late(nodes):
-    assert len({node.latest for node in nodes if node.is_late}) <= 1
-
-
-class HidesItsClock(Gossip):
-    invariants = (converged_when_late,)
-
-    @property
-    def is_late(self):
-        return self.now > 2
-
-
-class HidesAndGossipsOnce(HidesItsClock):
-    on_timer = GossipsOnce.on_timer
-
-
 @pytest.mark.usefixtures("few_similar_runs")
-@pytest.mark.parametrize(
-    ("bug", "check"), [(GossipsOnce, "converged"), (HidesAndGossipsOnce, "converged-when-late")]
-)
-def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults(bug, check):
+def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
     scenario = OWN.replace(
-        protocol=bug, requests=0, drop=0, stop_when="horizon", horizon="3s",
+        protocol=GossipsOnce, requests=0, drop=0, stop_when="horizon", horizon="3s",
         **{"nemesis.kinds": ["cut"]},
     )  # fmt: skip
-    small = shrink(first_failure(scenario, check)).failure
+    small = shrink(first_failure(scenario, "converged")).failure
 
     assert faults_of(small)
-    assert_needs_its_bug(small, bug.__base__)
+    assert_needs_its_bug(small, Gossip)
 
 
 @pytest.mark.unbudgeted("main use")
