@@ -5,10 +5,10 @@ from typing import Any
 
 from paxos_des.migrations.first_failures import translate_failure
 from paxos_des.migrations.first_scenarios import is_old_scenario
-from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, rules_of
+from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, rules_of, with_saved_start
 from paxos_des.migrations.saved_clients import EARLY_RETRY_US
 
-_WITH_TWO_ROUNDS = 6
+_VERSION_OF_0_14 = 6
 _LAST_WITH_EARLY_RETRIES = 5
 _EARLY_RETRIES = {"early_retries": "on", "request_timeout": "2s", "client_retries": "on"}
 """With these defaults, a custom protocol's sticky client retried its first requests early."""
@@ -18,9 +18,8 @@ def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any
     """Return a failure in today's form. Before version 6, it may have a `core`, which is unused."""
     if is_old_scenario(document["scenario"]):
         document = translate_failure(document, where)
-    keys = document["scenario"]
-    if document.get("version") == _WITH_TWO_ROUNDS and keys.get("warm_start") == "on":
-        document = {**document, "scenario": {**keys, "saved_start": "two-rounds"}}
+    if document.get("version") == _VERSION_OF_0_14:
+        document = {**document, "scenario": with_saved_start(document["scenario"], "0.14.0")}
     document = {**document, "found": _without_baselines(document["found"])}
     return {key: value for key, value in document.items() if key != "core"}
 
