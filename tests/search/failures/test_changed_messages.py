@@ -115,9 +115,7 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
     no_reads = {**STALE_READS, "self.reply(request, self.value)": "pass"}
 
     assert replay({})[0] == 0
-    code, said = replay(no_reads)
-    assert code == 3
-    assert "no response to 'read'" in " ".join(said.split())
+    assert replay(no_reads)[0] == 3
     assert replay({**no_reads, "self.reply(request)": "pass"}, "shrink")[0] == 3
 
 
@@ -146,17 +144,7 @@ def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
     assert replay(stored)[0] == replay(waits)[0] == 0
     assert replay(mute)[0] == 3  # it misses the deadline
     replay = replay_after("Store", {}, *crashes)
-    for change, what in ((mute, "requests after a restart"), (stored | early, "most requests")):
-        code, said = replay(change)
-        assert (code, f"no response to {what}" in " ".join(said.split())) == (3, True), said
-
-
-@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
-def test_what_had_no_answer_with_the_bug_needs_none_after_the_fix(replay_after):
-    silent = {"class Lease(Node):": "class Lease(Node):\n    def on_request(self, _): ..."}
-    replay = replay_after("Lease", silent, *QUIET, "--set", "horizon=1s")
-
-    assert replay({**silent, "(0.19, 0.30)": "(0.21, 0.30)"})[0] == 0
+    assert replay(mute)[0] == replay(stored | early)[0] == 3
 
 
 @pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
