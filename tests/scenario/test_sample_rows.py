@@ -68,6 +68,11 @@ def test_consecutive_numbers_leave_a_histogram_a_histogram(read, text):
         log("seq,rtt_ms") + "10\n",
         log("host,seq,rtt_ms", ",{0},{1}").replace("\n,", "\noslo,", 1),
         log("seq,status,rtt_ms", "{0},200,{1}").replace("3,200", "3,404"),
+        log("seq,lost,rtt_ms", "{0},{0},{1}"),
+        log("seq,direction,rtt_ms", "{0},up,{1}").replace("3,up", "3,down"),
+        log("seq,source,rtt_ms", "{0},192.0.2.7:400{0},{1}"),
+        log("#  seq  rtt_ms", "   {0}  {1}"),
+        log(" n | rtt_ms\n---+-------", " {0} | {1}") + "(9 rows)\n",
         log("trial,size,rtt_ms", "{0},{1}0,{1}"),
     ],
 )
@@ -134,7 +139,8 @@ def test_the_sum_below_a_list_is_refused(read):
         ("status", "ok", "timeout,1000"),
         ("Status", "Success", "TimedOut,0"),
         ("success", "True", "False,-1"),
-        ("lost", "0", "1,1000"),
+        ("lost", "no", "yes,1000"),
+        ("result", "pong", "timeout after 1s,1000"),
         ("error", "", "connection refused,3"),
         ("note", "", ",timeout"),
     ],
@@ -155,6 +161,8 @@ def test_a_failed_probe_is_a_lost_ping(read, heading, usual, last):
         ("region", "eu", "us"),
         ("Ziel", "192.0.2.7", "192.0.2.8"),
         ("Ergebnis", "ok", "verloren"),
+        ("lost", "0", "1"),
+        ("status", "", "verloren"),
     ],
 )
 def test_two_hosts_and_an_unknown_status_are_refused(read, heading, first, second):

@@ -100,7 +100,7 @@ def split_rows(lines: Sequence[tuple[int, str]], where: str) -> list[TableRow]:
     try:
         for found in reader:
             cells = [_EMPHASIS.sub(r"\2", _OTHER_SPACE.sub(" ", cell.strip())) for cell in found]
-            if any(cell.strip("-:=") for cell in cells) and not cells[0].startswith("#"):
+            if any(cell.strip("-:=+") for cell in cells) and not cells[0].startswith("#"):
                 rows.append(TableRow(lines[reader.line_num - 1][0], cells))
     except csv.Error as error:
         parse.reject(f"{where}, line {lines[reader.line_num - 1][0]}", str(error), "a row of cells")

@@ -91,7 +91,8 @@ class SampleColumn:
         """
         is_long = len(self.integers) >= NOT_BY_CHANCE
         steps = [high - low for low, high in pairwise(self.integers)]
-        is_steady = {*steps} == {1} or steps.count(1) > max(3, len(steps) / 2)
+        is_rising = {*steps} <= ({1} if self.at else {1, 2, 3})
+        is_steady = steps.count(1) > max(0 if is_rising else 3, len(steps) / 2)
         is_complete = is_long and {*self.integers} == {*range(1, len(steps) + 2)}
         kinds = (None, "unclear", "count" if is_long and not self.at else None)
         return (is_steady or (is_complete and {*steps} != {-1})) and kind_of(self.heading) in kinds

@@ -10,14 +10,18 @@ from paxos_des.scenario.measured.sample_table import AS_QUANTILES, SampleTable
 
 _HOST = re.compile(
     r"(?:(?:host|server|node|peer|target|dest|destination|dst|source|src|remote|from|to|link|ip"
-    r"|addr|address|endpoint|url)(?: ?(?:name|id))? ?)+"
+    r"|addr|address|endpoint|url|machine)(?: ?(?:name|id))? ?)+"
 )
 _PLACE = re.compile(r"(?:\w+ )?(?:region|zone|site|city|location|dc|datacenter)")
-_ADDRESS = re.compile(r"\d+(\.\d+){3}(:\d+)?|[\da-f:]+::\S*|\S+\.(com|net|org|example|lan|local)")
-_FAILURE = "timed?.?out|lost|dropped|fail|failed|failure|error|no reply|down|.*unreachable"
+_ADDRESS = re.compile(
+    r"\d+(\.\d+){3}(:\d+)?$|[\da-f:]+::|\S+\.(com|net|org|example|lan|\w+\.[a-z]{2})$"
+)
+_STATUS = re.compile(r"\b(status|outcome|success|ok|reachable)( code)?$")
+_FAILURE = r"timed?.?out|lost|dropped|fail(ed|ure)?|error|no (reply|answer|response)|unreachable"
 _FAILED = re.compile(
-    rf".*=(request )?({_FAILURE})\.?|(is )?({_FAILURE})=(true|yes|1)|status.*=(408|504)"
-    r"|(success|ok|received|reachable)=(false|no|0)|error=(?!(n[oau]\w*|n/a|false|ok)$)[a-z].*"
+    rf".*=(request )?({_FAILURE})\.?|(is )?(({_FAILURE})=(true|yes)|(success|ok)=(false|no))"
+    rf"|.*(stat(us|e)|result|message).*=(.*(?<!no )({_FAILURE}).*|down|408|504)"
+    r"|error=(?!(n[oau]\w*|n/a|no error|false|ok)$)[a-z].*"
 )
 """A heading and a cell, as in `status=timeout`."""
 
@@ -29,15 +33,17 @@ def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
         if column.at not in others or not column.varies or column.kind == "percentile":
             continue
         _require_no_summary(table, column)
-        cells = {cell.lower() for cell in column.cells} - {""}
+        counts = Counter(map(str.lower, column.cells))
         is_host = _HOST.fullmatch(column.words) and (column.integers or not column.has_numbers)
-        is_place = _PLACE.fullmatch(column.words) and len(cells) < len(column.cells)
-        if is_host or is_place or all(map(_ADDRESS.fullmatch, cells)):
-            require_one_host({fold_name(cell).rstrip(".") for cell in cells}, table.where)
-        failed = {cell for cell in cells if _FAILED.fullmatch(f"{column.words}={cell}")}
-        if column.words in ("status", "outcome", "success") or cells & {"ok", "success"}:
-            rest = [cell for cell in cells - failed if not re.fullmatch(r"[1-5]\d\d", cell)]  # HTTP
-            if rest[1:]:
+        is_place = _PLACE.fullmatch(column.words) and len(counts) < len(column.cells)
+        if is_host or is_place or all(map(_ADDRESS.match, filter(None, counts))):
+            hosts = {re.sub(r"^([^:]+):\d+$", r"\1", fold_name(cell)) for cell in counts if cell}
+            require_one_host({host.rstrip(".") for host in hosts}, table.where)
+        failed = {cell for cell in counts if _FAILED.fullmatch(f"{column.words}={cell}")}
+        is_flag = counts.keys() == {"0", "1"} and re.fullmatch(_FAILURE, column.words)
+        if is_flag or _STATUS.search(column.words) or 2 * counts["ok"] >= len(column.cells):
+            rest = {re.sub(r"^[1-5]\d\d$", "200", cell) for cell in counts.keys() - failed}  # HTTP
+            if len(rest) > 1:
                 advice = "write 'lost' for a failed probe, or remove the column"
                 parse.reject(table.where, sorted(rest), f"one status in {column.name}: {advice}")
         if failed:

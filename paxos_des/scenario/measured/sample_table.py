@@ -119,18 +119,20 @@ def _with_commented_header(text: str) -> str:
     for found in _LAST_COMMENT.finditer(text, 0, _TOP):
         hashes, comment, row = found.groups()
         mark = next((one for one in ";|\t," if one in row), "")
-        if (hashes.endswith("  ") and not mark) or comment.startswith((mark or '"', '"')):
-            comment = ("No." if mark else "No. ") + comment  # `#` is itself a heading
         names, cells = (
             one.replace('"', "").split(mark) if mark else re.findall(_SPACED_CELLS[0], one)
             for one in (comment, row)
         )
-        fits = len(names) == len(cells) and any(map(_is_sample, cells))
+        is_short = hashes.endswith("  ") and not mark and len(names) < len(cells)
+        first = "No. " if is_short else "No." if names[:1] == [""] else ""  # `#` can be a heading
+        fits = len(names) + is_short == len(cells) and any(map(_is_sample, cells))
         has_header = any(mark in line for _, line in numbered_lines(text[: found.start()]))
-        may_be_prose = is_time(row.strip()) or (not mark and declared(comment))  # as above `12,5`
+        may_be_prose = is_time(row.strip()) or (
+            not mark and declared(first + comment)
+        )  # as above `12,5`
         is_prose = any(map(is_time, names)) or (may_be_prose and f"{mark} " in comment.strip())
         if fits and not (has_header or is_prose):
-            return text[: found.start(1)] + comment + text[found.end(2) :]
+            return text[: found.start(1)] + first + text[found.end(1) :]
     return text
 
 
