@@ -100,6 +100,10 @@ class Validates(Sheds):
     def admits(self, request):
         return request.operation[1] == "x" or self.decline(request)
 
+class MakesNames(Node):
+    def on_request(self, request):
+        self.reply(request, "".join(self.random.choices("abcdefgh", k=6)))
+
 class Modelled(Sheds):
     operations = [("{write}", "x", 1)]
     model = staticmethod(lambda state, operation: (state, "{success}"))
@@ -144,7 +148,7 @@ def swept(protocol, **keys):
     return table.attrs["verdict"], table["availability"].astype(float).fillna(-1)[0]
 
 
-@pytest.mark.parametrize("name", ["Store", "Cache", "Validates"])
+@pytest.mark.parametrize("name", ["Store", "Cache", "Validates", "MakesNames"])
 def test_local_reads_and_own_errors_are_service(code, name):
     assert swept(getattr(code, name), ignore="nothing-learned") == ("ok", 1)
 
