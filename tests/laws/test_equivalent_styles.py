@@ -380,16 +380,14 @@ def test_a_check_with_nothing_to_compare_is_not_checked(define, statement, check
 
 @pytest.mark.parametrize(
     ("statement", "verdict"),
-    [
-        ("if BUG: self.learned(0, 1)", "ok"),
-        ("if not BUG: self.learned(0, 1)", "unknown"),
-        ("", "ok"),
-    ],
+    [("if BUG: self.learned(0, 1)", "ok"), ("if not BUG: self.learned(0, 1)", None), ("", None)],
 )
-def test_a_protocol_without_clients_must_decide_if_it_reports_decisions(define, statement, verdict):
+def test_only_the_run_says_whether_a_protocol_without_clients_decides(define, statement, verdict):
     source = f"class Member(Logic):\n invariants = [intact]\n def on_start(self):\n  {statement}"
 
-    assert simulate(Scenario(protocol=define(source + "\n  pass"))).verdict == verdict
+    run = simulate(Scenario(protocol=define(source + "\n  pass")))
+
+    assert (run.verdict, run.verdicts.get("something-chosen")) == ("ok", verdict)
 
 
 def test_a_name_that_our_module_lacks_is_the_users_mistake(define):
