@@ -4,7 +4,7 @@ import pytest
 from hypothesis import Phase, given, settings
 
 from paxos_des import Node, Scenario
-from paxos_des.testing import SafetyViolation, UntestedWarning, runs
+from paxos_des.testing import SafetyViolation, runs
 
 pytestmark = pytest.mark.libraries
 
@@ -23,9 +23,9 @@ class Late(Node):
         raise ValueError
 
 
-def check(test):
+def check(test, **options):
     @settings(max_examples=3, phases=[Phase.generate])
-    @given(runs(Scenario(protocol=Late, requests=1)))
+    @given(runs(Scenario(protocol=Late, requests=1), **options))
     def inner(run):
         test(run)
 
@@ -39,6 +39,6 @@ def test_an_exception_after_another_violation_fails_the_test():
     assert found.value.failure.replay().first_violation.check == "no-exceptions"
 
 
-def test_a_test_that_reads_only_the_verdict_is_told_of_the_exception():
-    with pytest.warns(UntestedWarning, match="no-exceptions is violated.*ValueError"):
-        check(lambda run: run.verdict)
+def test_allowing_another_violation_does_not_hide_the_exception():
+    with pytest.raises(SafetyViolation, match=r"no-exceptions is violated.*ValueError"):
+        check(lambda run: run.verdict, may_violate=["never"])

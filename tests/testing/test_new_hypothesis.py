@@ -81,7 +81,7 @@ def test_verdicts_do_not_need_a_private_name(name, monkeypatch):
         check(Raising, id)
     with pytest.raises(AssertionError, match="it has answered"):
         check(Correct, answers_nothing)
-    if name != "control":  # without the whole module, nothing tells what a test has read
+    with pytest.raises(SafetyViolation):
         check(Raising, lambda run: run.first_violation)
 
 
