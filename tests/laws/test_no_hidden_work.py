@@ -131,7 +131,7 @@ class Raises(Node):
         raise ValueError
 
 
-RAISING = runs(Scenario(protocol=Raises, nodes=1, requests=1))
+RAISING = runs(Scenario(protocol=Raises, nodes=1, requests=1), may_violate="all")
 
 
 def test_hypothesis_does_not_vary_a_run_that_our_shrinker_takes():
