@@ -17,6 +17,9 @@ BODIES = {
     "serves": "def on_request(self, request): self.reply(request)",
     "relays": "def on_request(self, request): self.send('sequencer-0', request)",
     "helps": "def on_message(self, sender, message): pass",
+    "asks": "def on_request(self, request): self.reply(request, self.send('worker-0', 1))",
+    "learns": "def on_message(self, sender, message): self.learned(0, 1)",
+    "checks": "invariants = [lambda nodes: None]",
     "fails": "def on_start(self): assert len(self.nodes) == 3",
 }
 NUMBERS = count()
@@ -28,13 +31,13 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(tmp_path)
 
 
-def write(classes, imports="paxos_des", folder="."):
+def write(classes, imports="paxos_des", folder=".", prefix="roles", end=""):
     """Write a file with a new name, and return that name."""
     source = f"from {imports.removesuffix('.py')} import *\n"
     for name, body in map(str.split, classes.split(", ")):
         source += f"class {name}{'' if '(' in name else '(Node)'}:\n    {BODIES[body]}\n"
-    file = Path(folder, f"roles_{next(NUMBERS)}.py")
-    file.write_text(source)
+    file = Path(folder, f"{prefix}_{next(NUMBERS)}.py")
+    file.write_text(source + end)
     sys.path_importer_cache.clear()
     return file.as_posix()
 
@@ -125,10 +128,81 @@ def test_a_subclass_of_a_server_or_of_its_relay_never_runs_alone(role):
 
 
 def test_a_helper_role_that_is_passed_from_a_script_never_runs_alone():
-    file = write("Boss serves, Worker helps, Auditor helps, Mine(Worker) helps")
+    file = write("Boss asks, Sequencer relays, Worker relays, Mine(Worker) helps")
+    module = import_module(Path(file).stem)
 
-    with pytest.raises(ScenarioError, match="cannot tell which classes run beside Mine"):
-        Scenario(protocol=import_module(Path(file).stem).Mine)
+    for kind in (module.Mine, module.Boss):
+        with pytest.raises(ScenarioError, match="cannot tell which classes run beside"):
+            Scenario(protocol=kind)
+
+
+@pytest.mark.parametrize("prefix", ["roles", "test"])
+@pytest.mark.parametrize(
+    ("classes", "name", "expected"),
+    [
+        (PAXOS, "Acceptor", "acceptor=Acceptor leader=Leader"),
+        (PAXOS, "Leader", "acceptor=Acceptor leader=Leader"),
+        ("Boss asks, Worker helps", "Boss", "boss=Boss worker=Worker"),
+        ("Boss asks, Worker helps", "Worker", "boss=Boss worker=Worker"),
+        ("Boss asks, Worker helps, Mine(Boss) asks", "Mine", "boss=Mine worker=Worker"),
+        ("Raft serves, Monitor helps", "Raft", "node=Raft"),
+        ("Raft serves, Zab serves", "Zab", "node=Zab"),
+    ],
+)
+def test_a_role_that_is_named_alone_joins_the_others(classes, name, expected, prefix):
+    file = write(classes, prefix=prefix)
+
+    assert classes_of(Scenario(protocol=f"{file}:{name}")) == expected
+    assert classes_of(Scenario(protocol=getattr(import_module(Path(file).stem), name))) == expected
+
+
+def test_a_named_helper_without_an_address_is_refused():
+    file = write("Boss serves, Worker helps")
+
+    assert_refuses(f"boss={file}:Boss,worker={file}:Worker", in_process("run", f"{file}:Worker"))
+
+
+@pytest.mark.parametrize("base", ["helps", "checks", "learns"])
+def test_roles_may_share_a_base_class(base):
+    file = write(f"Base {base}, Acceptor(Base) helps, Leader(Base) learns, Replica(Base) serves")
+
+    assert classes_of(Scenario(protocol=file)) == "acceptor=Acceptor leader=Leader replica=Replica"
+
+
+def test_a_file_runs_its_dict_of_groups_if_that_lists_all_its_classes():
+    roles = "Boss serves, Worker helps, Auditor helps"
+    end = "GROUPS = {'top': Boss, 'hand': Worker, 'eye': Auditor}"
+    said = in_process("run", other := write(f"{roles}, Mine(Worker) helps", end=end))
+
+    assert (
+        classes_of(Scenario(protocol=write(roles, end=end))) == "top=Boss hand=Worker eye=Auditor"
+    )
+    assert_refuses(f"{other}:GROUPS", said)
+
+
+def test_a_dict_gives_the_groups_the_names_that_the_code_uses():
+    file = write("Boss asks, Hand helps", end="GROUPS = {'boss': Boss, 'worker': Hand}")
+
+    assert classes_of(Scenario(protocol=file)) == "boss=Boss worker=Hand"
+
+
+@pytest.mark.parametrize(
+    ("classes", "end", "expected"),
+    [
+        ("Raft serves, Zab serves", "", "node=Raft"),
+        ("Auditor helps, Worker helps, Boss serves", "", "auditor=Auditor worker=Worker boss=Boss"),
+        (
+            "Boss serves, Worker helps, Idler helps",
+            "A = {'top': Boss, 'hand': Worker}; B = {**A, 'hand': Idler}",
+            "top=Boss hand=Worker",
+        ),
+    ],
+)
+def test_the_refusal_of_a_file_suggests_a_protocol_that_makes_sense(classes, end, expected):
+    said = in_process("run", write(classes, end=end))
+
+    assert_refuses("cannot choose", said)
+    assert classes_of(Scenario(protocol=said[2].split()[-1])) == expected
 
 
 def test_the_refusal_of_a_file_suggests_the_group_of_the_extended_role():
