@@ -132,6 +132,7 @@ STUCK = {
 }  # fmt: skip
 """A write is lost on its way to node-0, after which `Sheds` declines all others."""
 _NUMBERS = count()
+misleading = pytest.mark.parametrize("code", ["misleading"], indirect=True)
 
 
 @pytest.fixture(params=VOCABULARIES)
@@ -205,6 +206,7 @@ def test_replies_hide_no_stuck_cluster_in_a_run(code):
 
 
 @pytest.mark.parametrize(("name", "verdict"), [("Validates", "ok"), ("Sheds", "unknown")])
+@misleading
 def test_replies_hide_no_stuck_cluster_in_a_search(code, name, verdict):
     report = fuzz(
         Scenario(protocol=getattr(code, name), **STUCK), 2, strategy="random-delays", jobs=1
@@ -215,6 +217,7 @@ def test_replies_hide_no_stuck_cluster_in_a_search(code, name, verdict):
 
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(("name", "verdict"), [("Store", "ok"), ("Sheds", "unknown")])
+@misleading
 def test_replies_are_no_fix_for_a_stuck_cluster(code, name, verdict):
     failure = Failure.of(Scenario(protocol=code.Refuses, **STUCK), (), "liveness")
     fixed = failure.scenario.replace(protocol=getattr(code, name))
@@ -222,6 +225,7 @@ def test_replies_are_no_fix_for_a_stuck_cluster(code, name, verdict):
     assert replay_failure(replace(failure, scenario=fixed, original=None)).verdict == verdict
 
 
+@misleading
 def test_replies_hide_no_stuck_cluster_in_a_test(code):
     def check(protocol):
         @settings(max_examples=2, database=None, derandomize=True)
