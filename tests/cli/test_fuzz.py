@@ -240,7 +240,7 @@ class TwoBugs(Node):
 @pytest.mark.usefixtures("no_fresh_process")
 @pytest.mark.parametrize(("options", "bugs"), [([], 2), (["-x"], 1)])
 def test_only_the_first_saved_counterexample_is_printed_in_full(options, bugs, tmp_path):
-    search = "fuzz", "--protocol", f"{__name__}:TwoBugs", "--seeds", "8", "--jobs", "1"
+    search = "fuzz", "--protocol", f"node={__name__}:TwoBugs", "--seeds", "8", "--jobs", "1"
 
     printed = in_process(*search, *options, "--no-shrink", "--out", str(tmp_path))[1]
 
