@@ -6,7 +6,6 @@ from types import FunctionType
 import simpy
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.slow_start import timeout_users
 from paxos_des.node import Receive, Request
 from paxos_des.node.runtime.inbox import Inbox
 from paxos_des.node.runtime.roster import Roster
@@ -21,14 +20,14 @@ def node_warnings(cluster: Cluster) -> list[Diagnostic]:
     """Return the warnings. They name classes, not nodes, so that runs can be counted."""
     roster, found = cluster.roster, [*ignored_attributes(cluster.roster)]
     if roster.longest_timer_us > roster.horizon_us:
-        unit = ", or shorten env.timeout with time_unit" if timeout_users(roster) else ""
+        unit = ", or shorten env.timeout with time_unit" if roster.has_long_timeout else ""
         horizon = format_duration(cluster.given_scenario.horizon_us)
         text = (
             "a timeout never fires, because it is longer than the horizon of "
             f"{horizon}: times are in seconds (raise horizon{unit})"
         )
         found.append(Diagnostic("long-timer", "horizon", text))
-    is_inactive = None in (roster.first_contact_us, roster.first_learned_us)
+    is_inactive = not roster.has_contact or roster.first_learned_us is None
     for name in roster.names:
         runtime = roster.runtimes[name]
         owner = type(runtime.node).__name__

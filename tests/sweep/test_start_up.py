@@ -500,16 +500,15 @@ def test_nodes_that_have_nothing_to_send_do_not_delay_the_load(protocol):
     assert sweep({}, protocol=protocol, **BRIEF)["load_started_us"].max() < 10_000_000
 
 
-@pytest.mark.parametrize(
-    ("start", "expected"), [(5, set()), (25, set()), (500, {"long-timer", "slow-start"})]
-)
+@pytest.mark.parametrize(("start", "expected"), [(5, set()), (25, set()), (500, {"long-timer"})])
 def test_only_a_start_that_outlasts_the_warm_up_is_too_slow(start, expected):
     keys = {"params": {"start": start}, "client_retries": "off", "request_timeout": "40s"}
 
     table = sweep({}, protocol=Counter, **BRIEF, **keys)
 
     kinds = {one["kind"] for one in table.attrs["diagnostics"]}
-    assert kinds & {"long-timer", "slow-start"} == expected
+    assert kinds & {"long-timer"} == expected
+    assert set(table["verdict"]) == {"unknown" if expected else "ok"}
 
 
 class Declines(Node):

@@ -10,7 +10,14 @@ from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_keys import nemesis_keys
-from paxos_des.search.drawing.scenario_space import CONTENTION, Aspect, Keys, Space, sets_faults
+from paxos_des.search.drawing.scenario_space import (
+    CONTENTION,
+    Aspect,
+    Keys,
+    Space,
+    sets_faults,
+    stretch_for_delays,
+)
 
 Picks = dict[str, Keys]
 """An option for each aspect."""
@@ -33,6 +40,7 @@ class Fitter:
         parsed = usual.parse(self._fixed, "")
         protocol = protocol_named(parsed.get("protocol", usual.protocol))
         self._has_own_faults = sets_faults(protocol, parsed)
+        self.stretch = stretch_for_delays(parsed)
         self.misfit: str | None = None  # why no scenario has these keys
         hooks = hooks_of(protocol, "testing")
         try:
