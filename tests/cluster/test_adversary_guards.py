@@ -15,7 +15,9 @@ from hypothesis import given, settings
 from shell import in_process
 
 from paxos_des import Hold, InputError, Node, Scenario, simulate
+from paxos_des.cluster.simulation import Simulation
 from paxos_des.search import fuzz
+from paxos_des.support.time_limit import TimeIsUp
 from paxos_des.testing import runs
 
 pytestmark = [
@@ -99,6 +101,16 @@ def test_searches_report_it_too(mistake):
         fuzz(CUSTOM, seeds=3, jobs=1, adversary=in_call(mistake))
     with pytest.raises(InputError, match=mistake.__name__):
         passes()
+
+
+def test_a_time_limit_that_ends_meanwhile_does_not_hide_the_mistake(monkeypatch):
+    def time_is_up(_):
+        raise TimeIsUp
+
+    monkeypatch.setattr(Simulation, "finish", time_is_up)
+
+    with pytest.raises(InputError, match="exits"):
+        simulate(CUSTOM, adversary=in_call(exits))
 
 
 @pytest.mark.parametrize("scenario", [CUSTOM, BUILT_IN], ids=["custom", "built-in"])
