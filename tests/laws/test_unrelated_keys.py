@@ -30,6 +30,7 @@ KEYS = {
     "duplicate": 0.2,
     "pump": "adversarial",
     "clients": 2,
+    "client_retries": "off",
     "requests": 10,
     "request_timeout": "1s",
     "think_max": "10ms",

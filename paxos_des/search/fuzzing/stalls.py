@@ -12,6 +12,7 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.fairness import Continuation
@@ -22,6 +23,8 @@ PATIENCE = 4
 CONFIRMING_EVENTS, CONFIRMING_RUNS = 60_000, 3
 """A confirmation ends with the first run that has this many events, or after this many runs. With
 heartbeats every 50 ms, the last deadline is about ten minutes."""
+REQUESTS_PER_NODE, ASKING_DEADLINES = 6, 1.5
+"""A client that does not retry asks each node this often, for this many deadlines."""
 CONFIRMING_S = 60.0
 """The limit for a hosted library, and for a livelock whose steps take longer and longer."""
 
@@ -31,7 +34,35 @@ def with_longer_deadlines(scenario: Scenario, first_us: int, count: int) -> Iter
     before_us = scenario.horizon_us - (scenario.liveness_deadline_us or 0)
     for power in range(1, count + 1):
         deadline_us = first_us * PATIENCE**power
-        yield scenario.derive(liveness_deadline_us=deadline_us, horizon_us=before_us + deadline_us)
+        keys = {"liveness_deadline_us": deadline_us, "horizon_us": before_us + deadline_us}
+        yield with_late_requests(scenario.derive(**keys))
+
+
+def with_late_requests(scenario: Scenario) -> Scenario:
+    """Keep a client that does not retry asking until after the deadline. Otherwise, it would have
+    given up all its requests long before.
+    """
+    deadline_us = scenario.liveness_deadline_us
+    if scenario.client_retries == "on" or not (deadline_us and scenario.total_requests):
+        return scenario
+    others = tuple(one for one in scenario.faults if one.kind != "request")
+    from_us = end_of_faults_us(scenario.derive(faults=others))
+    faults = [one for one in scenario.faults if one in others or one.at_us <= from_us]
+    count = REQUESTS_PER_NODE * len(scenario.names_asked)
+    for number in range(1, count + 1):
+        at_us = from_us + round(ASKING_DEADLINES * deadline_us * number / count)
+        faults.append(Fault(at_us, "request", scenario.client_names[:1]))
+    horizon_us = max(scenario.horizon_us, faults[-1].at_us + deadline_us)
+    return scenario.derive(faults=tuple(faults), horizon_us=horizon_us)
+
+
+def end_of_faults_us(scenario: Scenario) -> int:
+    """Return when the last fault begins or ends, at the latest."""
+    ends_us = [scenario.nemesis.until_us if scenario.nemesis else 0]
+    ends_us.append(scenario.failed_until_us or scenario.failed_at_us)
+    ends_us += (fault.at_us + fault.length_us for fault in scenario.faults)
+    ends_us += (rule.end_us or 0 for rule in scenario.random_failures)
+    return max(ends_us) + scenario.fault_jitter_us
 
 
 def recovers(scenario: Scenario, check: str, seed: int) -> bool:

@@ -106,6 +106,9 @@ def test_the_faults_reach_a_hosted_program_that_starts_late():
 # Liveness runs.
 
 
+FAR_APART = {"a": {"b": "900ms"}, "b": {"a": "900ms"}}
+
+
 def test_a_liveness_run_has_each_links_own_loss_until_the_faults_end():
     links = [{"from": "client-*", "to": "*", "drop": 0.0}]
     lasting = with_lasting_faults(OWN.replace(protocol=Raft, drop=0.5, links=links))
@@ -134,8 +137,9 @@ def test_a_liveness_run_has_each_links_own_loss_until_the_faults_end():
     [
         {"drop": 0.6},
         {"delay": "400ms"},
+        {"client_retries": "off"},
         {"fsync": "400ms"},
-        {"latency_matrix": {"a": {"b": "900ms"}}, "regions": {"*": "a", "node-[12]": "b"}},
+        {"latency_matrix": FAR_APART, "regions": {"*": "a", "node-[12]": "b"}},
     ],
     ids=str,
 )
