@@ -191,7 +191,7 @@ SCENARIO = _scenario(
 )
 SEARCHED_SCENARIO = _scenario(
     "By default, Paxos is tested with random scenarios, and a custom protocol with variations of "
-    "`own` and `lasting`."
+    "`own`."
 )
 JSON = Option(["--json", "as_json"], is_flag=True, help="Print the result as JSON.")
 VERBOSE = Option(
