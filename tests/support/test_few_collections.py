@@ -1,13 +1,16 @@
 """Fewer collections must not let the cyclic data of finished runs pile up."""
 
 import gc
+from contextlib import closing
+from typing import ClassVar
 from weakref import WeakSet
 
 import pytest
 
-from paxos_des import Scenario
+from paxos_des import Node, Scenario
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.search import fuzz, shrink
+from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 from paxos_des.support.garbage import YOUNG_OBJECTS, few_collections
 
 
@@ -62,3 +65,27 @@ def test_shrinking_from_python_collects_rarely(thresholds):
     shrink(failure, runs_max=5)
 
     assert min(thresholds) >= YOUNG_OBJECTS
+
+
+class Cyclic(Node):
+    alive: ClassVar = WeakSet()
+
+    def on_start(self):
+        self.helpers = [Helper() for _ in range(10)]
+        self.alive.update(self.helpers)
+        self.learned(0, "value")
+
+
+def test_a_search_frees_the_cycles_of_a_run_before_the_next(monkeypatch):
+    left, run = [], Simulation.run
+
+    def noting_run(simulation):
+        left.append(len(Cyclic.alive))
+        run(simulation)
+
+    monkeypatch.setattr(Simulation, "run", noting_run)
+    config = FuzzConfig(scenario=Scenario(protocol=Cyclic), strategy="random-delays", checks=())
+    with closing(Worker(config)) as worker:
+        worker.try_seeds(range(40))
+
+    assert max(left) <= 30  # the helpers of one run
