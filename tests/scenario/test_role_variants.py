@@ -180,6 +180,14 @@ def test_a_file_runs_its_dict_of_groups_if_that_lists_all_its_classes():
     assert_refuses(f"{other}:GROUPS", said)
 
 
+def test_a_dict_draws_in_a_helper_but_not_a_class_that_needs_no_other():
+    end = "GROUPS = {'leader': Raft, 'acceptor': Idle}"
+    file = write("Raft serves, Idle helps, Zab serves", end=end)
+
+    assert classes_of(Scenario(protocol=f"{file}:Idle")) == "leader=Raft acceptor=Idle"
+    assert classes_of(Scenario(protocol=f"{file}:Raft")) == "node=Raft"
+
+
 def test_a_dict_gives_the_groups_the_names_that_the_code_uses():
     file = write("Boss asks, Hand helps", end="GROUPS = {'boss': Boss, 'worker': Hand}")
 

@@ -82,7 +82,7 @@ def test_a_sweep_reports_the_one_point_with_revived_nodes_even_from_saved_runs(t
     ],
 )
 def test_the_implicit_nemesis_changes_only_if_it_would_revive_a_node(setting, ends, strategy):
-    options = "--protocol", f"{__name__}:Greeter", "--set", setting, *strategy, "--json"
+    options = "--protocol", f"node={__name__}:Greeter", "--set", setting, *strategy, "--json"
     explicit = ("--set", f"nemesis.ends={ends}") if ends else ()
 
     implicit = json.loads(in_process("run", *options)[1])
