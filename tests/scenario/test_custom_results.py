@@ -157,7 +157,7 @@ def test_reports_omit_what_a_run_cannot_tell(shapes, shape, keys, chosen, electi
     command = "run", "steady", "--protocol", shapes[shape], "--trace", trace, "--json"
 
     found = json.loads(in_process(*command, *options)[1])
-    table, _ = warned(sweep, {}, protocol=shapes[shape], **keys, **BRIEF)
+    table, _ = warned(sweep, {}, protocol=shapes[shape], warm_start="off", **keys, **BRIEF)
 
     assert (found["chosen"], found["elections"]) == (chosen, elections)
     assert (found["choose_us"]["max"] is None) == (not chosen)
