@@ -18,6 +18,7 @@ import msgspec
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.faults.fault_injector import NEMESIS, FaultInjector
 from paxos_des.cluster.faults.script import Occurrence
+from paxos_des.cluster.overrides import is_loss_rule
 from paxos_des.cluster.sent_words import SentWords
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.names import NodeId
@@ -31,6 +32,7 @@ from paxos_des.sim.describe import (
     describe_fault,
     describe_moment,
     describe_operation,
+    describe_rule,
     describe_sent,
     describe_timer,
     format_duration,
@@ -389,6 +391,8 @@ class Narrator:
         fault = Fault.from_text(str(override.answer), "schedule")
         at_us, model = self.time_of(override, fault), self._scenario.nemesis
         action, result = self._fault(fault, at_us)
+        if is_loss_rule(override) and self._scenario.transport == "datagram":
+            action = describe_rule(fault.to_dict(), fault.duration_us and at_us + fault.duration_us)
         is_at_work = model is not None and (at_us < model.until_us or self._is_left(override.key))
         if override.key.kind == "nemesis" and not is_at_work:
             result = "; this does not happen, because no nemesis is at work then"

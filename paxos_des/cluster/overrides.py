@@ -10,6 +10,7 @@ from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING
 from paxos_des.errors import ScenarioError, ScheduleError, describe_input, mismatch
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.protocol.topology import PRIMARY
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import check_fault_target
 from paxos_des.sim.choices import Choice, ChoiceKey
@@ -102,3 +103,9 @@ def _check_fault(choice: Choice, scenario: Scenario, where: str) -> None:
 def _reject(where: str, problem: str) -> NoReturn:
     message = f"{where}: {problem}"
     raise ScheduleError(message)
+
+
+def is_loss_rule(override: Choice) -> bool:
+    """Return whether an override loses all messages, or all of some types, between named nodes."""
+    fault = fault_of(override) if override.key.kind == "fault" else None
+    return fault is not None and fault.kind in ("cut", "filter") and PRIMARY not in fault.nodes

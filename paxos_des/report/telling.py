@@ -1,7 +1,7 @@
 """Simulates a run again, to tell its story."""
 
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -135,10 +135,10 @@ def _simulate(
 
 
 def without_each_override(
-    run: Run, until_us: int | None = None, from_us: int = 0
+    run: Run, until_us: int | None = None, from_us: int = 0, numbers: Iterable[int] | None = None
 ) -> Iterator[tuple[int, Story]]:
-    """Yield the number of each override, and the story of the run without it."""
-    for number in range(len(run.overrides)):
+    """Yield each override's number, or some `numbers`, with the story of the run without it."""
+    for number in range(len(run.overrides)) if numbers is None else numbers:
         others = *run.overrides[:number], *run.overrides[number + 1 :]
         with suppress(RunTooLongError):  # the run is too long
             yield number, tell(run, others, until_us, from_us=from_us)

@@ -28,6 +28,7 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.cluster.overrides import is_loss_rule
 from paxos_des.cluster.run import Run
 from paxos_des.errors import printable, raise_if_from_outside
 from paxos_des.names import NodeId
@@ -80,7 +81,8 @@ CHART_WIDTHS = (364, 620, 1240)
 ROWS_WITH_ALTERNATIVES = 3_000
 """Of a longer run, the page has no alternatives."""
 ROWS_OF_ALTERNATIVES = 12_000
-"""Nor if they would have more rows together: they would take many seconds."""
+"""If they would have more rows together, which takes many seconds, only loss rules get them, and
+with at most twice as many rows."""
 
 
 def write_page(
@@ -476,13 +478,15 @@ def _charts(story: Story, width: int) -> Iterator[str]:
 
 def _alternatives(run: Run, story: Story) -> Iterator[tuple[int, Story]]:
     """Yield the runs without one of the overrides, each with the number of the override."""
-    overrides = run.overrides
-    if len(story.rows) > ROWS_WITH_ALTERNATIVES or len(overrides) > ALTERNATIVES_MAX:
+    overrides, rows = run.overrides, len(story.rows)
+    if rows > ROWS_WITH_ALTERNATIVES or len(overrides) > ALTERNATIVES_MAX:
         return
-    if len(story.rows) * len(overrides) > ROWS_OF_ALTERNATIVES:
-        return
+    numbers: Sequence[int] = range(len(overrides))
+    if rows * len(overrides) > ROWS_OF_ALTERNATIVES:
+        rules = [number for number in numbers if is_loss_rule(overrides[number])]
+        numbers = rules[: 2 * ROWS_OF_ALTERNATIVES // rows]
     end_us = story.rows[-1].at_us if story.rows else 0
-    for number, other in without_each_override(run, 2 * end_us + 1):
+    for number, other in without_each_override(run, 2 * end_us + 1, numbers=numbers):
         if story.focus is not None and story.focus in other.slots:
             other.focus = story.focus
             other.reader.add_promises(story.focus, other.judged_row, ())
