@@ -72,7 +72,7 @@ class Ticks(Node):
         self.on_timer("tick")
 
     def on_timer(self, _):
-        self.set_timer("tick", 0.1)
+        self.set_timer("tick", 0.03)
 
     def on_request(self, request):
         pass
@@ -80,7 +80,26 @@ class Ticks(Node):
 
 @QUIET
 def test_the_report_says_if_the_measuring_runs_saw_no_response():
-    assert "saw no response" in str(fuzz(protocol=Ticks, seeds=1, nodes=1))
+    report = fuzz(protocol=Ticks, seeds=1, nodes=1)
+
+    assert "saw no response" in str(report)
+    assert report.time_scale == 1  # although its ticks are short
+
+
+class CommitsLate(Ticks):
+    def on_request(self, request):
+        self.set_timer(request, 3)
+
+    def on_timer(self, timer):
+        if timer == "tick":
+            self.set_timer("tick", 0.05)
+        else:
+            self.reply(timer)
+
+
+@QUIET
+def test_a_response_counts_although_the_measuring_client_has_given_up():
+    assert fuzz(protocol=CommitsLate, seeds=1, nodes=1, client_retries="off").time_scale > 1
 
 
 class Numberer(Program):
