@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run, simulate
@@ -15,7 +16,7 @@ from paxos_des.errors import InputError, NotSimulatedError
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
-from paxos_des.search.failures.fairness import Continuation
+from paxos_des.sim.choices import SeededRandom, stream_id
 from paxos_des.support.time_limit import TimeIsUp, seconds_left, time_limit
 
 PATIENCE = 4
@@ -27,6 +28,17 @@ REQUESTS_PER_NODE, ASKING_DEADLINES = 6, 1.5
 """A client that does not retry asks each node this often, for this many deadlines."""
 CONFIRMING_S = 60.0
 """The limit for a hosted library, and for a livelock whose steps take longer and longer."""
+
+
+class _MedianDelays(SeededRandom):
+    """Timers stay random, because no election might ever end if they all fired together."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        super().__init__(-1)
+        self._delays = {stream_id("delay", link) for link in scenario.roles.pairs()}
+
+    def bits(self, stream: int, count: int) -> int:
+        return 2**63 if stream in self._delays else super().bits(stream, count)
 
 
 def with_longer_deadlines(scenario: Scenario, first_us: int, count: int) -> Iterator[Scenario]:
@@ -73,8 +85,18 @@ def recovers(scenario: Scenario, check: str, seed: int) -> bool:
 def recovers_when_shrunk(failure: Failure) -> bool:
     """Return whether shrinking has turned a stuck run into one that is only late. The bug is
     certain by now, so this gets a smaller budget.
+
+    After the deadline, messages take their median delay. Otherwise, a few slow heartbeats in a row
+    would sooner or later replace even a leader that is stuck.
     """
-    extend = Continuation(failure.time_us, seed=-1).extend  # by default, timers fire together
+
+    def extend(cluster: Cluster) -> None:
+        def calm_down(_: None) -> None:
+            cluster.choices.defaults = _MedianDelays(cluster.scenario)
+            cluster.network.draw_anew(singly=True)
+
+        cluster.env.call_at(failure.time_us, calm_down, None)
+
     again = partial(simulate, schedule=failure.schedule, extend=extend)
     return _recovers(failure.scenario, failure.check, CONFIRMING_EVENTS // PATIENCE, again)
 
