@@ -144,11 +144,13 @@ def without_each_override(
             yield number, tell(run, others, until_us, from_us=from_us)
 
 
-def try_to_tell(run: Run, attention: Attention = NO_ATTENTION, from_us: int = 0) -> Story | None:
+def try_to_tell(
+    run: Run, attention: Attention = NO_ATTENTION, from_us: int = 0, until_us: int | None = None
+) -> Story | None:
     """Return the story of a run; None if it cannot be told, or is that of another run."""
     try:
         with quiet_nodes():
-            story = tell(run, attention=attention, from_us=from_us)
+            story = tell(run, None, until_us, attention=attention, from_us=from_us)
     except Exception as error:  # noqa: BLE001 - a text without it is better than nothing
         raise_if_from_outside(error)
         return None

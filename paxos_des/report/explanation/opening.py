@@ -20,7 +20,7 @@ def step_text(run: Run, number: object, where: str, *, is_whole: bool = False) -
     if type(number) is not int or number < 1:
         raise InputError(mismatch(where, "a step number, starting at 1", describe_input(number)))
     watched = range(max(0, number - WATCHED_STEPS), number + 1)
-    story = _required(story_for_steps(run, watched, detailed={number}), where)
+    story = required(story_for_steps(run, watched, detailed={number}), where)
     calls = story.recorder.calls
     if number > len(calls):
         expected = f"at most {len(calls)}, the number of steps in this run"
@@ -37,7 +37,7 @@ def node_text(run: Run, node: object, where: str) -> str:
 
 
 def story_of_all_steps(run: Run, where: str) -> Story:
-    return _required(story_for_steps(run, range(WHOLE**2), detailed=()), where)
+    return required(story_for_steps(run, range(WHOLE**2), detailed=()), where)
 
 
 def text_of_calls(story: Story, calls: list[HandlerCall]) -> str:
@@ -56,7 +56,7 @@ def known_node(run: Run, node: object, where: str) -> str:
     return node
 
 
-def _required(story: Story | None, where: str) -> Story:
+def required(story: Story | None, where: str) -> Story:
     if story is None:
         message = f"{where}: the steps cannot be shown: {NO_STEPS}"
         raise InputError(message)

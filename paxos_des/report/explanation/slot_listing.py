@@ -2,28 +2,33 @@
 
 A record concerns the slot that its slot field names: see `SlotSteps`. Data without such a field,
 such as a Raft entry, concerns the slots in which its value is learned or voted for.
+
+Only the steps near the messages, writes and restarts that may concern the slot get snapshots.
 """
 
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.node.runtime.logs import as_slot, describe_slot, log_and_index, slot_from_json
 from paxos_des.report.differences import Update
-from paxos_des.report.explanation.opening import story_of_all_steps, text_of_calls
+from paxos_des.report.explanation.opening import required, story_of_all_steps, text_of_calls
 from paxos_des.report.explanation.slot_steps import SlotSteps
 from paxos_des.report.explanation.step_text import is_in_queue
 from paxos_des.report.explanation.subject import Subject
+from paxos_des.report.explanation.watching import story_near
 from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, opened, parts_of
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import slot_order
 from paxos_des.report.story.story import Story
 from paxos_des.report.vote_words import report_in
+from paxos_des.report.wording import Entry
 
 
 def slot_text(run: Run, given: object, where: str) -> str:
     """Return the steps of a slot, with all their effects. `where` names the argument."""
     if isinstance(given, bool) or (slot := as_slot(given)) is None:
         raise InputError(mismatch(where, "a slot, such as 0", describe_input(given)))
-    story = story_of_all_steps(run, where)
+    places = _places_about(run, slot)
+    story = required(story_near(run, places), where) if places else story_of_all_steps(run, where)
     finder, calls = _Finder(story, slot), story.recorder.calls
     if not (finder.events or any(finder.is_in(it.message) for call in calls for it in call.sent)):
         known = sorted({*story.slots, *finder.learned}, key=slot_order)
@@ -34,16 +39,41 @@ def slot_text(run: Run, given: object, where: str) -> str:
     return text_of_calls(story, list(filter(finder.concerns, calls)))
 
 
+def _places_about(run: Run, slot: object) -> list[int]:
+    """Return the places of the trace entries that have a slot or one of its values, and of the
+    restarts, which may lose it. Return none if nothing is learned or reported in that slot.
+    """
+    try:
+        entries = list(run.trace)
+    except InputError:  # `required` says why
+        return []
+    reports = list(filter(None, (_report_about(slot, entry) for entry in entries)))
+    values = [report["value"] for report in reports if report.get("value") is not None]
+    values = [value for place, value in enumerate(values) if value not in values[:place]]
+
+    def has_slot(data: object) -> bool:
+        if data in values:
+            return True
+        if isinstance(data, dict):
+            return slot_from_json(data.get("slot")) == slot or any(map(has_slot, data.values()))
+        return isinstance(data, list) and any(map(has_slot, data))
+
+    places = enumerate(entries if reports else ())
+    return [place for place, entry in places if entry["event"] == "restart" or has_slot(entry)]
+
+
+def _report_about(slot: object, entry: Entry) -> Entry | None:
+    """Return what a node learns, votes or promises in a slot, if an entry says so."""
+    report = entry if entry["event"] == "learn" else report_in(entry)
+    return report if report and slot_from_json(report.get("slot")) == slot else None
+
+
 class _Finder:
     def __init__(self, story: Story, slot: object) -> None:
         self._slot, (self._log, self._index) = slot, log_and_index(slot)
         self._fields = SlotSteps(slot, story.recorder.calls, story.reader.decided).slot_fields
         self.learned = {slot_from_json(where) for where, _ in story.reader.decided}
-        self.events: set[int] = set()  # in which a node learns, votes or promises in the slot
-        for entry in story.entries:
-            report = entry if entry["event"] == "learn" else report_in(entry)
-            if report and slot_from_json(report.get("slot")) == slot:
-                self.events.add(entry["index"])
+        self.events = {entry["index"] for entry in story.entries if _report_about(slot, entry)}
         self._subject = Subject([story.entries[index] for index in self.events])
 
     def concerns(self, call: HandlerCall) -> bool:
