@@ -2,6 +2,7 @@
 
 import pytest
 from hypothesis import given, settings
+from sizes import sized
 from starter_bugs import starter_with
 
 from paxos_des.search import fuzz
@@ -73,6 +74,8 @@ CASES = [
     for bug in CHECKS
     for tool in TOOLS
     for key in (("drop", "horizon") if tool.endswith("-own") else KEYS)
+    # That case takes a minute.
+    if sized(ci=(bug, tool, key) != ("half_is_a_quorum", "hypothesis", "delay"), full=True)
 ]
 
 
