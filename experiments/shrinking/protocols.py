@@ -31,6 +31,37 @@ class ByteCounter(Counter):
         self.count %= 256
 
 
+def executes_once(nodes: list["Sessions"]) -> None:
+    assert all(len(set(node.executed)) == len(node.executed) for node in nodes)
+
+
+class Sessions(Node):
+    """Executes each request once, however often its client repeats it."""
+
+    cluster_sizes = (1,)
+    invariants = (executes_once,)
+
+    def on_start(self) -> None:
+        self.executed: list[Request] = []
+        self.first_seen: dict[Request, float] = {}
+
+    def on_request(self, request: Request) -> None:
+        if not self.remembers(request):
+            self.first_seen[request] = self.now
+            self.executed.append(request)
+        self.reply(request)
+
+    def remembers(self, request: Request) -> bool:
+        return request in self.first_seen
+
+
+class ExpiringSessions(Sessions):
+    """Forgets a request after 3 s. So a failure needs a long series of losses."""
+
+    def remembers(self, request: Request) -> bool:
+        return self.now < self.first_seen.get(request, -3) + 3
+
+
 class Items(NamedTuple):
     items: tuple[object, ...]
 

@@ -76,6 +76,7 @@ CASES = {
     "vr-lost-answer": own(f"{OWN}:AcknowledgesOnce", VR, "lasting"),
     "vr-left-behind": own(f"{OWN}:NeverCatchesUp", VR, "lasting"),
     "long-run": Case("experiments/shrinking/long-run.toml", {"protocol": f"{OWN}:Counter"}),
+    "old-retry": own(f"{OWN}:ExpiringSessions", f"{OWN}:Sessions", "--set drop=0.4"),
     "pysyncobj": Case("experiments/pysyncobj/snapshots.toml", None),  # the bug is in the library
 }
 COLUMNS = ("CPU-s", "events", "found", "shrunk", "run")

@@ -28,7 +28,7 @@ from paxos_des.search.shrinking.alignment import (
     weights_of,
 )
 from paxos_des.search.shrinking.cuts import LONG
-from paxos_des.search.shrinking.loss_rules import Losses, Message, scope_of
+from paxos_des.search.shrinking.loss_rules import Losses, Message, injections, scope_of
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.sim.choices import Choice, ChoiceKey, Name, category_of
 
@@ -39,6 +39,8 @@ ASTRAY_MAX = 400
 """A run is abandoned when it is this far astray."""
 BLAME_EVENTS = 120
 """What leads a run astray has mostly happened within this many events before."""
+OUTAGES_MAX = 12
+"""Rules that are tried alone."""
 PERIOD_ONE_IN = 4
 """How rarely a cut removes a period. That seldom works, so each try makes it rarer."""
 
@@ -111,7 +113,7 @@ class RuleChoices(AlignedChoices):
 
 
 class RuleAligner(Aligner):
-    """Its passes are `use_rules` and `shrink`."""
+    """Its passes are `use_rules`, `try_outages` and `shrink`."""
 
     _costly = 2 * LONG
 
@@ -127,6 +129,21 @@ class RuleAligner(Aligner):
         if found is None or (ruled := run.result(found)).size >= failing.size:
             return failing
         return self._oracle.still_fails(ruled.scenario, ruled.schedule) or failing
+
+    def try_outages(self, failing: FailingSchedule) -> FailingSchedule:
+        """Try one long rule in a calm run. A run is often long because its bug needs a node to miss
+        something for long, which random losses only bring about with hundreds of overrides.
+        """
+        oracle, run = self._oracle, self._choices(failing.scenario, failing.schedule)
+        if (found := oracle.sample(failing.scenario, run, 2 * failing.events)) is None:
+            return failing
+        run.result(found)
+        kept = tuple(one for one in failing.schedule if one.key.kind == "operation")
+        for rule in run.losses.outages(found.at_us)[:OUTAGES_MAX]:
+            schedule = *injections(kept, [rule]), *kept
+            if calm := oracle.still_fails(failing.scenario, schedule, failing.events * 5 // 4):
+                return calm
+        return failing
 
     def shrink(self, failing: FailingSchedule) -> FailingSchedule:
         self._period_one_in, self._tried = PERIOD_ONE_IN, []

@@ -12,6 +12,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.shrinking.alignment import Aligner, Cut
 from paxos_des.search.shrinking.oracle import Oracle
+from paxos_des.search.shrinking.pass_order import PATIENCE, Pass, Shrinker
 from paxos_des.search.shrinking.rule_cuts import RuleAligner
 from paxos_des.search.shrinking.shrink import shrink
 
@@ -103,6 +104,28 @@ def test_a_series_of_losses_shrinks_to_one_rule():
 
     assert shrunk.before > 100
     assert [fault_of(one).kind in ("cut", "filter") for one in shrunk.failure.schedule] == [True]
+
+
+def test_one_long_rule_in_a_calm_run_replaces_all_overrides():
+    oracle = Oracle(long_failure())
+
+    calm = RuleAligner(oracle).try_outages(oracle.best)
+
+    assert [fault_of(one).types in (("Ping",), ("Pong",)) for one in calm.schedule] == [True]
+
+
+def test_an_optional_pass_is_skipped_once_it_has_stopped_paying():
+    shrinker, calls = Shrinker(oracle := Oracle(long_failure())), []
+
+    def waste(failing):
+        calls.append(failing)
+        oracle.events += PATIENCE // 2
+        return failing
+
+    for is_optional in (True, False):
+        shrinker._run([Pass(str(is_optional), waste, is_optional=is_optional)] * 5, oracle.best)
+
+    assert len(calls) == 2 + 5
 
 
 def test_no_rule_affects_a_lossless_link():
