@@ -90,6 +90,22 @@ class Throttles(Sheds):
     def admits(self, request):
         return self.random.random() < 0.5 or self.decline(request)
 
+class Limits(Node):
+    """Keeps no log, and serves two requests a second."""
+
+    free_at = 0
+
+    def on_request(self, request):
+        if self.now < self.free_at:
+            self.reply(request, {failure!r})
+        else:
+            self.free_at = self.now + 0.5
+            self.reply(request, "{success}")
+
+class GivesUp(ShedsWithoutLog):
+    def decline(self, request):
+        self.reply(request)
+
 class Validates(Sheds):
     """Has an error of its own, for key y."""
 
@@ -160,9 +176,32 @@ def test_local_reads_are_served_without_a_quorum(code):
     assert swept(code.Store, **keys) == ("ok", pytest.approx(0.5, abs=0.1))
 
 
-@pytest.mark.parametrize("name", ["Sheds", "ShedsWithoutLog", "Throttles"])
+@pytest.mark.parametrize("name", ["Sheds", "ShedsWithoutLog", "Throttles", "GivesUp"])
 def test_a_reply_that_may_be_a_refusal_leaves_the_availability_unknown(code, name):
     assert swept(getattr(code, name), ignore="nothing-learned") == ("unknown", -1)
+
+
+@pytest.mark.parametrize("clients", [1, 3])
+def test_a_rate_limiter_leaves_the_availability_unknown(code, clients):
+    assert swept(code.Limits, nodes=1, clients=clients) == ("unknown", -1)
+
+
+@misleading
+def test_a_reply_during_the_start_is_no_result(code):
+    class Elects(code.Limits):
+        def on_request(self, request):
+            self.reply(request, "ok" if self.now > 1 else "no leader")
+
+    assert swept(Elects, nodes=1, warm_start="off") == ("unknown", -1)
+
+
+@misleading
+def test_none_is_service_if_a_calm_cluster_returns_it(code):
+    class Acknowledges(code.Limits):
+        def on_request(self, request):
+            self.reply(request)
+
+    assert swept(Acknowledges, nodes=1) == ("ok", 1)
 
 
 def test_a_waiver_counts_every_reply(code):
