@@ -5,7 +5,7 @@ other node gets a fault that never ends. The idea is from the liveness mode of T
 simulator (*Simulation Testing For Liveness*, 2023).
 """
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from itertools import combinations
 
 from paxos_des.names import NodeId
@@ -31,11 +31,9 @@ def draw_lasting_faults(
     core = {name for name in roles.servers if name not in damaged}
     if not scenario.definition.is_core(scenario, core):
         return {}
-    removed = []
-    for name in sorted(numbers, key=lambda name: below(numbers[name], "core", _PLACES)):
-        if scenario.definition.is_core(scenario, core - {name}):
-            core.discard(name)
-            removed.append(name)
+    order = sorted(numbers, key=lambda name: below(numbers[name], "core", _PLACES))
+    removed = spared_together(scenario, order, damaged)
+    core.difference_update(removed)
     if scenario.nemesis.survivors == "any":
         core.update(removed[1 + below(0, "survivors", len(removed)) :])
     faults: dict[NodeId, Fault] = {}
@@ -48,6 +46,18 @@ def draw_lasting_faults(
                 scenario.nemesis.until_us, "leave", (name,), state=state, peer=peer
             )
     return faults
+
+
+def spared_together(
+    scenario: Scenario, candidates: Iterable[NodeId], missing: Collection[NodeId] = ()
+) -> list[NodeId]:
+    """Return each candidate that the protocol can spare, besides earlier and `missing` ones."""
+    core, spared = set(scenario.roles.servers).difference(missing), []
+    for name in candidates:
+        if scenario.definition.is_core(scenario, core - {name}):
+            core.discard(name)
+            spared.append(name)
+    return spared
 
 
 def is_healed_later(scenario: Scenario) -> bool:

@@ -1,0 +1,64 @@
+"""Lets some members of each group fall behind, and then loses one that is ahead.
+
+The *laggards* hear nothing while the others take snapshots and discard their logs. Just before they
+could catch up, another member of their group fails permanently. Random faults are rarely so close.
+"""
+
+from contextlib import suppress
+from typing import Any
+
+from paxos_des.cluster.faults.lasting_faults import spared_together
+from paxos_des.errors import ScenarioError
+from paxos_des.names import group_of
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.fuzzing.variation import step_kinds
+from paxos_des.search.shrinking.cuts import without_nemesis
+from paxos_des.sim.choices import Random
+
+HURRY = 4
+"""Clients retry this many times sooner, because they have to find the nodes that are ahead."""
+
+
+def may_lag(lasting: Scenario) -> bool:
+    return "partition" in step_kinds(lasting) and not lasting.has_outages
+
+
+def with_laggards(lasting: Scenario, seed: int) -> Scenario | None:
+    """Return the scenario of a liveness run, if the protocol can spare a node."""
+    nemesis, servers, random = lasting.nemesis, lasting.roles.servers, Random(seed, "laggards")
+    assert nemesis is not None, lasting.name
+    order = random.shuffled(servers)
+    # Just one node of a group may be ahead if other groups do the voting. Mostly, clients ask it.
+    asked = [name for name in order if name in lasting.names_asked] or order
+    lone = random.choice((asked[0], asked[0], asked[0], order[-1], ""))
+    alone_in = group_of(lone) if lone and len(lasting.groups) > 1 else None
+    laggards = [name for name in order if group_of(name) == alone_in and name != lone]
+    laggards += spared_together(lasting, [name for name in order if group_of(name) != alone_in])
+    ahead = {group_of(name): name for name in order if name not in laggards}
+    lost = spared_together(lasting, list(ahead.values()))
+    unit_us = lasts_us = nemesis.lasts_us[1]
+    if not lasting.sets_nemesis("lasts"):  # long enough for a failover, and then a snapshot
+        lasts_us = 2 * (unit_us + random.randrange(unit_us))
+    at_us = nemesis.from_us + 1 + random.randrange(unit_us)
+    end_us = min(at_us + lasts_us, nemesis.until_us)
+    if not (laggards and lost and at_us < end_us):
+        return None
+    sides = tuple(sorted(laggards)), tuple(name for name in servers if name not in laggards)
+    faults = [Fault(at_us, "partition", groups=sides, duration_us=end_us - at_us)]
+    faults += [Fault(end_us - 1, "leave", (name,), state="crash") for name in lost]
+    with suppress(ScenarioError):  # other keys may rule that out
+        return without_nemesis(lasting).derive(faults=tuple(faults), **_load(lasting, end_us))
+    return None
+
+
+def _load(lasting: Scenario, end_us: int) -> dict[str, Any]:
+    """Return keys with which clients make progress during the lag, and still ask after it."""
+    think_us = 2 * end_us * lasting.clients // max(1, lasting.requests)
+    wanted = {
+        "think_max_us": max(lasting.think_min_us, think_us),
+        "grace_period_us": max(lasting.grace_period_us, end_us),
+    }
+    if lasting.client_retries == "on" and "liveness_deadline" not in lasting.given_keys:
+        wanted["request_timeout_us"] = max(1, lasting.request_timeout_us // HURRY)
+    return {key: wanted[key] for key in wanted if key.removesuffix("_us") not in lasting.given_keys}
