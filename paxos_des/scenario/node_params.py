@@ -1,7 +1,7 @@
 """The key `params`: other values for the settings that the classes of a protocol declare."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from paxos_des.errors import ScenarioError
@@ -42,6 +42,9 @@ class Params(Mapping[str, Any]):
     def __repr__(self) -> str:
         return repr(dict(self))
 
+    def without(self, names: Collection[str]) -> "Params":
+        return Params((name, text) for name, text in self._texts.items() if name not in names)
+
     def to_dict(self) -> dict[str, Any]:
         return dict(self)
 
@@ -67,17 +70,34 @@ def _is_json(value: object) -> bool:
 AnyParams = WrittenAs[Params, "table", _parse]
 
 
-def check_params(given: Params, classes: Iterable[type]) -> None:
+def check_params(given: Params, classes: Iterable[type], where: str = "params") -> None:
     """Refuse a name that no class declares, and a value of another kind than the default."""
     declared = list(map(default_params, classes))
     known = sorted({name for one in declared for name in one})
     for name, value in given.items():
         if name not in known:
             allowed = f"one of {', '.join(known)}" if known else "none, as the protocol has none"
-            reject("params", name, allowed, did_you_mean(name, known))
+            reject(where, name, allowed, did_you_mean(name, known))
         for default in (one.get(name) for one in declared):
             if default is not None and _kind_of(value) != _kind_of(default):
-                reject(f"params, {name}", value, f"{_kind_of(default)}, like its default")
+                reject(f"{where}, {name}", value, f"{_kind_of(default)}, like its default")
+
+
+def param_choices(classes: Collection[type], given: Mapping[str, Any]) -> dict[str, list[Any]]:
+    """Return the values that searches try, for each param that has some and is not `given`."""
+    found: dict[str, list[Any]] = {}
+    for kind in classes:
+        where, declared = f"{kind.__name__}.param_choices", getattr(kind, "param_choices", {})
+        if not isinstance(declared, Mapping):
+            reject(where, declared, 'a dict, such as {"window": [1, 2]}')
+        for name, values in declared.items():
+            if not (isinstance(values, list | tuple | range) and values):
+                reject(f"{where}, {name}", values, "a list of values")
+            for value in values:
+                check_params(_parse({name: value}, where), classes, where)
+            known = found.setdefault(name, [])
+            known += [value for value in values if value not in known]
+    return {name: values for name, values in found.items() if name not in given}
 
 
 def declaration_of(kind: type, name: str, given: Mapping[str, Any]) -> object:
