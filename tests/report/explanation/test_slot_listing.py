@@ -7,6 +7,7 @@ import pytest
 from shell import assert_refuses, in_process
 
 from paxos_des import InputError, Node, Scenario, simulate
+from paxos_des.report.explanation import slot_listing, watching
 
 pytestmark = pytest.mark.smoke
 BUG = "ignores-accepted-values"
@@ -105,3 +106,22 @@ def test_a_missing_slot_or_a_second_selection_is_refused(options, words):
 def test_a_value_that_is_no_slot_is_refused(slot):
     with pytest.raises(InputError, match="expected a slot"):
         copies().explain(slot=slot)
+
+
+def test_a_long_run_is_watched_only_near_the_slot_and_lists_the_same_steps(monkeypatch):
+    crash = {"at": "1s", "crash": "acceptor-0", "duration": "20ms"}
+    run = simulate(Scenario(requests=60, max_in_flight=1, disks="on", faults=[crash]), seed=1)
+    stories = []
+
+    def story_near(*arguments):
+        stories.append(watching.story_near(*arguments))
+        return stories[-1]
+
+    monkeypatch.setattr(slot_listing, "story_near", story_near)
+    monkeypatch.setattr(watching, "WATCHED_AFTER", 10**6)
+    whole = run.explain(slot=2)
+    monkeypatch.setattr(watching, "WATCHED_AFTER", 20)
+
+    assert run.explain(slot=2) == whole
+    every, near = (sum(call.is_watched for call in one.recorder.calls) for one in stories)
+    assert 0 < near < every / 2
