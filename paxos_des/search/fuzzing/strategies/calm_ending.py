@@ -61,7 +61,7 @@ def calm_ending(scenario: Scenario, until_us: int) -> dict[str, Any]:
     return keys | calm_pump_keys(scenario) | {"faults": (*scenario.faults, *weather)}
 
 
-def _merged(amounts: dict[tuple[str, ...], Any]) -> list[tuple[tuple[str, ...], Any]]:
+def _merged(amounts: dict[tuple[str, str], Any]) -> list[tuple[tuple[str, str], Any]]:
     """Return the links that have an amount, as one pattern if all have the same."""
     if len(set(amounts.values())) == 1:
         amounts = {("*", "*"): next(iter(amounts.values()))}
