@@ -15,6 +15,7 @@ from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.sweep import sweep
 from paxos_des.testing import assert_safe, runs
+from paxos_des.workers.made_with import made_with
 
 
 class Server(Node):
@@ -327,3 +328,62 @@ def test_an_explanation_has_no_steps_of_the_confirming_run():
     steps = simulate(scenario()).explain(node="node-0")
 
     assert steps.count("node-0 starts") == 1
+
+
+class Scripted(Node):
+    """Gives the listed results in turn, and does not log the third request."""
+
+    params = {"results": "[]"}  # noqa: RUF012
+
+    def on_request(self, request):
+        if request.number != 2:
+            self.learned(request.number - (request.number > 2), request)
+        self.reply(request, json.loads(self.params["results"])[request.number])
+
+
+@pytest.mark.parametrize(
+    ("results", "verdict"),
+    [
+        ([["ok", None], ["ok", 0], ["ok", 1], ["ok", 1]], "violated"),
+        ([{"error": None}, {"error": None}, {"error": 503}, {"error": None}], "ok"),
+        ([{"slot": 0}, {"slot": 1}, {"slot": None}, {"slot": 2}], "ok"),
+        ([None, 100, None, 101], "ok"),
+    ],
+)
+def test_an_acknowledgement_may_hold_none_in_place_of_an_old_value(results, verdict):
+    run = simulate(scenario(Scripted, requests=4, params={"results": json.dumps(results)}))
+
+    assert run.verdicts["lost-write"] == verdict
+
+
+MIXED = """
+from paxos_des import Node
+
+class Ledger(Node):
+    def on_request(self, request):
+        if request.number == 1:  # the bug
+            self.reply(request, "ok")
+        else:
+            log = self.storage.log("log")
+            log.append(request)
+            self.learned(len(log) - 1, request)
+            self.reply(request, len(log) - 1)
+"""
+
+
+@pytest.mark.usefixtures("no_fresh_process", "few_similar_runs")
+@pytest.mark.parametrize(("edit", "verdict"), [("1:  # a comment", "unknown"), ("-1:", "ok")])
+def test_a_write_that_only_an_earlier_release_saw_lost_needs_a_fix(edit, verdict, tmp_path):
+    code, file = tmp_path / f"ledger_{verdict}.py", tmp_path / "lost.json"
+    code.write_text(MIXED)
+    run = simulate(scenario(str(code), liveness_deadline="none"), schedule=())
+    found = {
+        "default search": ["liveness_deadline", "nodes"],
+        "made with": made_with(run.scenario.protocol),
+    }
+    found["made with"]["paxos_des"] = "0.14.0 #53718463"
+    lost = {"check": "lost-write", "message": "#1 was lost", "time_us": 1, "schedule": ()}
+    Failure(scenario=run.scenario, digest=run.digest, found=found, **lost).save(file)
+    code.write_text(MIXED.replace("1:  # the bug", edit))
+
+    assert replay_failure(Failure.load(file, trust=True)).verdict == verdict
