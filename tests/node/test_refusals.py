@@ -1,5 +1,7 @@
 """`self.refuse(request)` is an early timeout for the client, in every style of node."""
 
+import socket
+
 import pytest
 
 from paxos_des import Node, Program, Request, Scenario, simulate
@@ -63,3 +65,36 @@ def test_a_client_without_retries_gives_up_at_once():
 def test_a_cluster_that_only_refuses_is_stuck():
     run = simulate(Scenario(protocol=Closed, liveness_deadline="5s", horizon="10s"), seed=1)
     assert run.verdicts["liveness"] == "violated"
+
+
+class Participant(Node):
+    def run(self):
+        self.refuse = False
+        while True:
+            sender, _ = yield self.receive()
+            self.send(sender, "no" if self.refuse else "yes")
+
+
+class Gate(Node):
+    def run(self):
+        while True:
+            _, request = yield self.receive(Request)
+            self.send("back-0", "prepare")
+            self.refuse(request)
+
+
+def test_clients_ask_a_group_that_calls_refuse_but_not_one_with_such_a_flag():
+    assert Scenario(protocol={"front": Gate, "back": Participant}).groups_asked == ("front",)
+
+
+class Declines(Program):
+    packages = ()
+
+    async def main(self):
+        with socket.socket(type=socket.SOCK_DGRAM) as datagrams:
+            datagrams.sendto(b'{"type": "Refusal", "sequence": 0}', (self.peers[0], 7000))
+
+
+def test_a_message_of_a_hosted_library_keeps_the_name_refusal():
+    run = simulate(Scenario(protocol=Declines, horizon="1s"), checks=["no-exceptions"])
+    assert run.stats.messages["Refusal"] == 3

@@ -68,7 +68,7 @@ def _message_type(name: str, fields: tuple[str, ...]) -> Any:  # noqa: ANN401 - 
     for field in map(_identifier, fields):
         names.append(f"{field}_{len(names)}" if field in names else field)
     # The trace reserves these names for the messages of clients and links.
-    is_taken = name in ("Request", "Reply", "Redirect", "Refusal", "ConnectionReset")
+    is_taken = name in ("Request", "Reply", "Redirect", "ConnectionReset")
     name = _identifier(name) + "_" * is_taken
     size = {} if "wire_size" in names else {"wire_size": property(lambda it: len(it._packet.data))}
     options: dict[str, Any] = {"frozen": True, "dict": True, "tag_field": "type", "tag": name}
