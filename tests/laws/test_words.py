@@ -204,6 +204,18 @@ def test_none_is_service_if_a_calm_cluster_returns_it(code):
     assert swept(Acknowledges, nodes=1) == ("ok", 1)
 
 
+@misleading
+def test_operations_need_not_have_names_or_be_tuples(code):
+    def on_request(node, request):
+        if node.admits(request):
+            node.commit(request)
+            node.reply(request, "done")
+
+    code.Throttles.operations, code.Throttles.on_request = [5, (1, 2), (1, 3)], on_request
+
+    assert swept(code.Throttles, nodes=1) == ("unknown", -1)
+
+
 def test_a_waiver_counts_every_reply(code):
     assert swept(code.Sheds, ignore="unmarked-refusal") == ("ok", 1)
 
