@@ -1,14 +1,19 @@
 """The reference for the starter: what a SimPy user would write instead of using paxos_des.
 
+python -m experiments.bench.baseline FILE FIRST_SEED
+
 The unchanged protocol runs on stock SimPy, with random delays, losses, duplicates, crashes and
 partitions. The only check is that leaders agree. Writes are durable at once, and there is no trace,
-replay file or shrinker.
+replay file or shrinker. The command exits with 1 at the first failure.
 """
 
 import re
+import sys
 import time
 from collections.abc import Callable, Generator, Iterable
 from functools import partial
+from itertools import count
+from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
@@ -242,15 +247,32 @@ def load(source: str) -> Code:
     return code
 
 
+def fails(world: World) -> bool:
+    """Run a world to its end. Any exception of the protocol is a failure."""
+    try:
+        world.env.run(until=HORIZON_S)
+    except Exception:  # noqa: BLE001 - a bug may raise anything
+        return True
+    return False
+
+
 def search(source: str, seconds: float, first_seed: int = 0) -> Tally:
-    """Run seed after seed for so many CPU seconds. Any exception of the protocol is a failure."""
+    """Run seed after seed for so many CPU seconds."""
     code, began_s = load(source), time.process_time()
     seed, failures, messages = first_seed, 0, 0
     while (cpu_s := time.process_time() - began_s) < seconds:
         world = World(code, seed)
-        try:
-            world.env.run(until=HORIZON_S)
-        except Exception:  # noqa: BLE001 - a bug may raise anything
-            failures += 1
+        failures += fails(world)
         seed, messages = seed + 1, messages + world.messages
     return Tally(failures, messages, cpu_s)
+
+
+def main(file: str, first_seed: str) -> int:
+    code = load(Path(file).read_text(encoding="utf-8"))
+    seed = next(seed for seed in count(int(first_seed)) if fails(World(code, seed)))
+    sys.stdout.write(f"seed {seed}: agreement or an assertion is violated\n")
+    return 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
