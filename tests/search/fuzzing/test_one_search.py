@@ -12,7 +12,7 @@ from starter_bugs import starter_with
 from experiments.raft.raft import Raft
 from paxos_des import Node, NotSimulatedError, Program, Scenario, simulate
 from paxos_des.search import fuzz
-from paxos_des.search.fuzzing import stalls
+from paxos_des.search.fuzzing import patience
 from paxos_des.search.fuzzing.strategies.lasting_share import with_lasting_faults
 from paxos_des.testing import UntestedWarning, runs, scenarios
 
@@ -283,7 +283,7 @@ def test_hypothesis_does_not_blame_a_long_lease():
 @QUIET
 @pytest.mark.usefixtures("stalls_confirmed")
 def test_a_stall_that_outlasts_the_confirmation_names_the_deadline(monkeypatch):
-    monkeypatch.setattr(stalls, "CONFIRMING_EVENTS", 5_000)
+    monkeypatch.setattr(patience, "CONFIRMING_EVENTS", 5_000)
 
     report = fuzz(seeds=3, checks=["liveness"], params={"lease": 1e6}, **LEASE, **FIND)
 

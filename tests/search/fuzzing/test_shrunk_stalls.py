@@ -6,7 +6,7 @@ import pytest
 
 from paxos_des import Node, Scenario
 from paxos_des.search.failures import Failure
-from paxos_des.search.fuzzing.stalls import recovers_when_shrunk
+from paxos_des.search.fuzzing.patience import recovers_when_shrunk
 
 
 class Waiting(Node):
