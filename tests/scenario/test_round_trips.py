@@ -59,7 +59,7 @@ def test_half_a_round_trip_is_rounded_to_the_nearest_microsecond_or_the_even_one
     tmp_path: Path,
 ) -> None:
     for cell, delay_us in (("3", 1_500), ("0.001", 0), ("0.003", 2), ("0.0050001", 3), ("0", 0)):
-        path = written(tmp_path, f"from,A,B\nA,,{cell}\nB,1,\n")
+        path = written(tmp_path, f"from,A,B\nA,,{cell}\nB,{cell},\n")
 
         scenario = Scenario(latency_matrix=str(path), regions={"*": "A", "leader-0": "B"})
 
@@ -158,10 +158,27 @@ def test_pairs_that_are_all_listed_once_count_both_ways(text, tmp_path):
 
 
 def test_a_gap_between_cities_with_nodes_is_refused(tmp_path):
-    for row, says in (("Oslo,,", "from 'Oslo' to 'Köln': expected"), ("Osloo,1,", "mean 'Osloo'")):
+    gap = "Oslo,,\nRome,2,"
+    for row, says in ((gap, "from 'Oslo' to 'Köln': expected"), ("Osloo,1,", "mean 'Osloo'")):
         path = written(tmp_path, f"from,Köln,Oslo\nKöln,,1\n{row}\n")
         with pytest.raises(ScenarioError, match=says):
             Scenario(latency_matrix=str(path), regions=TWO)
+
+
+@pytest.mark.parametrize(
+    ("text", "delay_us"),
+    [
+        (",Köln,Oslo\nKöln,,60\nOslo,,\n", 30_000),
+        (",Köln,Oslo,Rome\nKöln,0,0,0\nOslo,60,0,0\nRome,70,80,0\n", 30_000),
+        (",Köln,Oslo,Bonn\nKöln,0,60,0\nOslo,0,0,60\nBonn,0,0,0\n", 30_000),
+        (",Köln,Oslo,Rome\nKöln,0,0,70\nOslo,0,0,80\nRome,71,81,0\n", 0),
+    ],
+)
+def test_a_triangle_applies_in_both_directions(tmp_path, text, delay_us):
+    scenario = Scenario(latency_matrix=str(written(tmp_path, text)), regions=TWO)
+
+    assert delay(scenario, "leader-0", "acceptor-0") == Constant(delay_us)
+    assert delay(scenario, "acceptor-0", "leader-0") == Constant(delay_us)
 
 
 def test_the_diagonal_counts_unless_the_scenario_sets_a_delay(tmp_path):

@@ -179,3 +179,20 @@ def test_two_tables_with_different_titles_are_refused(read):
     assert read(oslo + oslo) == tuple(sorted(2 * DELAYS_US))
     with pytest.raises(ScenarioError, match=r"line 12.*'Rome'"):
         read(oslo + rome)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "[10.5, 20, 30]",
+        "[10.5,20,30]\n",
+        "[\n  10.5,\n  20,\n  30\n]\n",
+        "[10.5 20.\n 30. ]",
+        "10.5,20,30\n",
+        "10.5 20 30\n",
+        "10,5;20;30\n",
+        "10,5 20 30\n",
+    ],
+)
+def test_a_list_may_be_in_brackets_or_on_one_line(read, text):
+    assert read(text, unit="ms", measured="one-way") == (10_500, 20_000, 30_000)

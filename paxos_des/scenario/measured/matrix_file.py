@@ -1,6 +1,6 @@
 """Reads round trips between cities from a matrix or a list of pairs, in CSV or JSON.
 
-A triangular matrix applies in both directions only if it has at least three regions.
+A triangular matrix applies in both directions, whether its other half is empty or has zeros.
 """
 
 import re
@@ -80,9 +80,10 @@ def read_round_trips(
                 allowed = "one time for these cities: an earlier line has another"
                 conflicts.setdefault(way, mismatch(place, allowed, describe_input(cell)))
     back = {(target, source): us for (source, target), us in times_us.items() if source != target}
-    # Other matrices than triangles have gaps, and so has a matrix with a single time.
-    is_triangle = 1 < len(back) == len(cities) * (len(cities) - 1) // 2
-    if back.keys().isdisjoint(times_us) and (pairs or is_triangle):
+    if not any(us and times_us.get(way) for way, us in back.items()):  # as `numpy.tril` leaves it
+        back = {way: us for way, us in back.items() if us or not times_us.get(way)}
+    is_triangle = len({*map(frozenset, back)}) == len(cities) * (len(cities) - 1) // 2
+    if not any(map(times_us.get, back)) and (pairs or is_triangle):
         times_us |= back
         conflicts |= {(target, source): text for (source, target), text in conflicts.items()}
     return cities, {way: us for way, us in times_us.items() if way not in conflicts}, conflicts

@@ -47,6 +47,7 @@ _SPACED_CELLS = (
 """A cell between spaces: a word with its unit, a word, or all words up to two spaces."""
 _TIME_LABEL = re.compile(r"time=(?<![^\n,;|\t\"]time=)(?=\d)")
 """The start of a cell that was cut from the output of `ping`: `time=28.6`."""
+_BETWEEN_TIMES = r"[,;]?\s+|;"
 _FENCE = re.compile(r"^ *(?:```|~~~).*", re.MULTILINE)  # of Markdown
 _LAST_COMMENT = re.compile(r'^ *"?(#+ *+)(.*)\n\s*^([^#\n].*)', re.MULTILINE)
 _TOP = 10_000  # the header is among this many characters
@@ -80,6 +81,7 @@ class SampleTable:
 
 
 def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
+    text = text if keys.column or keys.weights else _one_per_line(text)
     text = _with_commented_header(_FENCE.sub("", _TIME_LABEL.sub("", text)))
     lines = list(islice(numbered_lines(text), SAMPLES_MAX + 2))
     require_few_samples(len(lines) - 1, where)
@@ -112,6 +114,18 @@ def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
     rows = [TableRow(number, [cell]) for number, cell in body]
     above_header = [title for _, title in titles]
     return SampleTable(above_header, TableRow(line, [heading]), rows, keys, where, doubts)
+
+
+def _one_per_line(text: str) -> str:
+    """Rewrite a list in brackets, or one line of at least three times. Leave any other text."""
+    listed = text.strip()
+    is_bracketed = listed.startswith("[") and listed.endswith("]")
+    if is_bracketed or ("\n" not in listed and not is_time(listed)):
+        cells = re.split(_BETWEEN_TIMES if re.search(r"[\s;]", listed) else ",", listed.strip("[]"))
+        times = list(filter(None, cells))
+        if (is_bracketed or times[2:]) and all(map(is_time, times)):
+            return "\n".join(times)
+    return text
 
 
 def _with_commented_header(text: str) -> str:
