@@ -276,3 +276,9 @@ def test_a_failure_of_a_variant_in_another_directory_replays_and_takes_a_fix():
     assert f"inner/{original}:Leader" in json.loads(Path("saved.json").read_text())["protocol"]
     assert in_process("replay", "saved.json")[0] == 1
     assert in_process("replay", "saved.json", "--exact", "--protocol", fixed)[0] == 0
+
+
+def test_roles_lose_a_shared_suffix_if_their_addresses_do():
+    file = write("BossServer asks, WorkerServer helps")
+
+    assert classes_of(Scenario(protocol=file)) == "boss=BossServer worker=WorkerServer"
