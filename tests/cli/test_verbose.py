@@ -60,9 +60,9 @@ def test_an_import_is_named_unless_it_is_from_the_current_directory(command, pla
     assert is_named(f"{place}two.py", "--verbose")
 
 
-def test_varied_keys_are_named_for_a_named_scenario():
+def test_varied_keys_are_named_for_a_named_scenario_of_paxos():
     assert_needs_verbose("\nvaried ", "fuzz", "mine.py", *SEARCH)
-    assert "\nvaried " in output("fuzz", "own", "--protocol=mine.py", *SEARCH)
+    assert "\nvaried " in output("fuzz", "own", *SEARCH)
     assert json.loads(in_process("fuzz", "mine.py", *SEARCH, "--json")[1])["varied"]
 
 
