@@ -300,7 +300,7 @@ def test_a_write_is_lost_whatever_its_name_and_its_acknowledgement_are():
 
 def test_an_operation_that_may_be_a_write_is_reported_as_unchecked():
     with pytest.warns(LostWriteWarning, match="not checked for 'add'"):
-        assert simulate(scenario(SkipsRepeats, grace_period="2s")).ok
+        assert simulate(scenario(SkipsRepeats, grace_period="2s")).verdict == "unknown"
 
 
 @pytest.mark.sampled(every=2)
@@ -320,8 +320,11 @@ class Deletes(Server):
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
-def test_a_conditional_write_may_skip_the_log():
-    assert simulate(scenario(Deletes, requests=5, params={"skips": 2})).ok
+def test_a_conditional_write_that_skips_the_log_is_not_called_lost():
+    deletes = scenario(Deletes, requests=5, params={"skips": 2})
+
+    assert simulate(deletes).verdict == "unknown"
+    assert simulate(deletes, ignore="unchecked-write").ok
 
 
 def test_an_explanation_has_no_steps_of_the_confirming_run():
