@@ -28,7 +28,7 @@ from paxos_des.search.shrinking.alignment import (
     weights_of,
 )
 from paxos_des.search.shrinking.cuts import LONG
-from paxos_des.search.shrinking.loss_rules import Losses, Message, injections, scope_of
+from paxos_des.search.shrinking.loss_rules import Losses, Transmission, injections, scope_of
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.sim.choices import Choice, ChoiceKey, Name, category_of
 
@@ -102,14 +102,14 @@ class RuleChoices(AlignedChoices):
         elif self._astray > ASTRAY_MAX:
             self._give_up()
 
-    def _message(self, number: int, end_us: int) -> Message:
+    def _message(self, number: int, end_us: int) -> Transmission:
         key, at_us = self._sent[number], self.occasions[number].at_us
         own = self.occasions[number].overrides
         is_late = "delay" in own and at_us + int(own["delay"].answer) > end_us
         is_lost = "drop" in own or (is_late and "duplicate" not in own)
         arrives = number in self._passed and not is_lost
         kind, loss = category_of(key.what).strip('"'), Choice(key, answer=True)
-        return Message(at_us, key.place, kind, arrives, tuple(own.values()), loss)
+        return Transmission(at_us, key.place, kind, arrives, tuple(own.values()), loss)
 
 
 class RuleAligner(Aligner):
