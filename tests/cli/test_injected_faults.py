@@ -8,7 +8,9 @@ from paxos_des import Scenario, simulate
 from paxos_des.checks import CHECKS
 from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import Fault
-from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.default_search import as_fuzzed, default_strategy
+from paxos_des.search.fuzzing.strategies import DEFAULT
+from paxos_des.search.fuzzing.worker import SHORT_ROUND
 
 
 def test_only_faults_of_the_schedule_that_have_begun_count():
@@ -23,12 +25,14 @@ def test_only_faults_of_the_schedule_that_have_begun_count():
 
 def test_faults_at_steps_are_listed_as_injected():
     raft = f"{ROOT}/experiments/raft/raft.py:Raft"
-    search = CoverageGuided(Scenario.named("own").replace(protocol=raft), CHECKS)
-    seed = next(
-        seed
-        for seed in range(100)
-        if search.attempt(seed).in_full and search.part == "faults at steps"
-    )
+    scenario, _ = as_fuzzed(Scenario.named("own").replace(protocol=raft), DEFAULT, is_named=True)
+    search = default_strategy(scenario, CHECKS)
+
+    def has_aimed_faults(attempt):
+        schedule = attempt.in_full().schedule() if attempt.in_full else ()
+        return any(one.key.kind == "fault" for one in schedule)
+
+    seed = next(seed for seed in range(SHORT_ROUND) if has_aimed_faults(search.attempt(seed)))
 
     _, printed, _ = in_process(
         "run", "own", "--protocol", raft, f"--seed={seed}", "--strategy=coverage-guided"
