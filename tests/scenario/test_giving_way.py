@@ -21,6 +21,7 @@ pytestmark = pytest.mark.smoke
         ("skewed-clocks", "acceptors=3", "clocks for acceptor-3 are omitted", "acceptors", 3),
         ("wan", "clients=1", "regions for client-1, client-2", "clients", 1),
         ("own", "horizon=2s", "nemesis ends at 1s", "horizon", "2s"),
+        ("own", "liveness_deadline=30s", "horizon is 50s", "horizon", "50s"),
     ],
 )
 def test_a_preset_gives_way_and_says_so_once(preset, setting, said, key, left):
