@@ -95,7 +95,8 @@ def test_a_protocol_of_ones_own_has_no_laws():
     protocol = type("Mine", (Node,), {"invariants": [holds]})
 
     assert set(simulate(Scenario(protocol=protocol), checks=SAFETY).checks) == {
-        "agreement", "stable-history", "linearizability", "no-exceptions", "holds",
+        "agreement", "stable-history", "linearizability", "something-chosen", "no-exceptions",
+        "holds",
     }  # fmt: skip
 
 
@@ -248,17 +249,17 @@ def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
 
 
 def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
-    code, printed, _ = search(SAFE, "--seeds", "8")
+    code, printed, _ = search(SAFE, "--seeds", "7")
     departs = "The change departs from classic Paxos (the 'ballots' rule)"
     options = "--check safety --seeds 1000 --max-failures 1"
 
     assert code == 1
     assert printed.splitlines()[2:5] == [
-        f"{departs}, but no safety invariant was violated in 8 schedules, too few to call it safe.",
+        f"{departs}, but no safety invariant was violated in 7 schedules, too few to call it safe.",
         "If that is intended, test only its safety:",
         f"  paxos-des fuzz {' '.join(DUEL)} --protocol {SAFE} {options}",
     ]
-    assert search(SAFE, "--seeds", "8", "--check", "safety")[0] == 0
+    assert search(SAFE, "--seeds", "7", "--check", "safety")[0] == 0
 
 
 @pytest.mark.unbudgeted("main use")

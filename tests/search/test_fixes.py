@@ -232,7 +232,8 @@ def test_hypothesis_shows_a_stall_that_passes_after_the_fix(monkeypatch):
     # In CI, Hypothesis does not shrink first. The example that it shows is still shrunk by us.
     monkeypatch.setattr(strategies, "SHRINK_SECONDS", sized(ci=0, full=strategies.SHRINK_SECONDS))
     # A client finds the leader by chance, so the twin itself misses 4 s in one of twenty runs.
-    scenario = RESTARTS.replace(liveness_deadline="12s", horizon="14s")
+    # At its measured time scale, clients retry a third as often, and it also misses 12 s.
+    scenario = RESTARTS.replace(liveness_deadline="12s", horizon="14s", time_scale=1)
     shown = []
 
     @settings(derandomize=True, database=None, max_examples=300, report_multiple_bugs=False)
