@@ -161,9 +161,11 @@ def test_the_same_command_again_reports_at_once(tmp_path: Path) -> None:
 
 def test_it_exits_with_3_if_most_schedules_are_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
     use(FakeStrategy(unknown=frozenset(range(9))), monkeypatch)
+    search = ("fuzz", "duel", "--strategy", NAME, "--jobs", "1")  # a worker lacks the fake
 
     for seeds, code in (("0:17", 3), ("0:18", 0)):
-        assert in_process("fuzz", "duel", "--strategy", NAME, "--seeds", seeds)[0] == code, seeds
+        done = in_process(*search, "--seeds", seeds)
+        assert done[0] == code, done
 
 
 def test_bad_input_is_refused_in_one_line(tmp_path: Path) -> None:

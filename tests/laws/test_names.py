@@ -40,7 +40,6 @@ def drawn(strategy, count=1):
     @given(strategy)
     def collect(one):
         found.append(one)
-        getattr(one, "verdict", None)  # a violation that is not read fails the test
 
     collect()
     return found
@@ -95,8 +94,8 @@ def without_command(summary):
         "fuzz --seeds 1 --no-shrink --jobs 1 verdict",
         swept,
         lambda it: explore(it, requests=1).states,
-        lambda it: drawn(runs(it))[0].scenario.protocol,
-        lambda it: drawn(runs(st.just(it)))[0].scenario.protocol,
+        lambda it: drawn(runs(it, may_violate="all"))[0].scenario.protocol,
+        lambda it: drawn(runs(st.just(it), may_violate="all"))[0].scenario.protocol,
         "explore --set requests=1 states",
         "sweep --vary drop=0.1 --quick --deadline 1ms --jobs 1 --out swept violated",
     ],
