@@ -8,7 +8,7 @@ from types import ModuleType
 import pytest
 from hypothesis import given, settings
 
-from paxos_des import Scenario, simulate
+from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure, explore, fuzz, replay_failure
 from paxos_des.sweep import sweep
@@ -262,6 +262,33 @@ def test_replies_hide_no_stuck_cluster_in_a_search(code, name, verdict):
     report = fuzz(
         Scenario(protocol=getattr(code, name), **STUCK), 2, strategy="random-delays", jobs=1
     )
+
+    assert report.verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("result", "verdict"),
+    [
+        (lambda decided: decided.operation, "ok"),
+        (lambda decided: decided.operation[-1], "ok"),
+        (lambda decided: -1 if decided.operation[-1] else 0, "unknown"),
+    ],
+)
+def test_a_single_decree_may_be_the_reply_to_every_request(result, verdict):
+    class Decides(Node):
+        decided = None
+
+        def on_request(self, request):
+            if self.decided is None:
+                self.decided = request
+                self.learned(0, request)
+            self.reply(request, result(self.decided))
+
+    # In a calm run, the request of client-0 is decided instead.
+    faults = [{"at": "0s", "pause": "client-0", "duration": "100ms"}]
+    keys = {"nodes": 1, "clients": 3, "requests": 6, "liveness_deadline": "2s", "faults": faults}
+
+    report = fuzz(Scenario(protocol=Decides, **keys), 2, strategy="random-delays", jobs=1)
 
     assert report.verdict == verdict
 
