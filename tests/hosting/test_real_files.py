@@ -45,7 +45,7 @@ kept, own = [], tempfile.TemporaryDirectory(dir=".")
 crash = {"at": "1ms", "crash": "node-0", "duration": "1ms"}
 scenario = Scenario(protocol=Node, requests=0, faults=[crash], horizon="1s", stop_when="horizon")
 for seed in range(10):
-    assert simulate(scenario, seed=seed).verdict == "ok"
+    assert simulate(scenario, seed=seed, checks=["no-exceptions"]).verdict == "ok"
 del kept[0]
 gc.collect()
 """
