@@ -19,7 +19,7 @@ from excerpts import is_shown
 from pages import BLOCK, DOCS, README, ROOT, apply_diff, blocks, changed, commands, type_all
 from shell import in_process
 
-from paxos_des import simulate
+from paxos_des import Scenario, simulate
 from paxos_des.cli.init import STARTER
 from paxos_des.paxos import Leader
 from paxos_des.search import shrink
@@ -123,6 +123,13 @@ DIGEST = "99971c68ddfc"
 """The run in the guide to traces; three commands must agree on it."""
 DUEL_SEED = 91
 """With this seed, leaders disagree in `duel` if acceptors omit a vote from their promises."""
+SAVE_ONE_LOSS = f"""
+from paxos_des import simulate
+from paxos_des.search import shrink
+run = simulate("duel", protocol="buggy.py", leaders=2, seed={DUEL_SEED}, checks=["agreement"])
+shrink(run).failure.save("one-loss.json")
+"""
+"""With three leaders, two heartbeats are lost, and shrinking replaces them with a cut link."""
 WITHOUT_HEARTBEAT_KEYS = {"--set heartbeat_interval=50ms": "", "--set heartbeat_timeout=200ms": ""}
 EXPECTED = {
     "README": [
@@ -193,7 +200,11 @@ EXPECTED = {
         Example(
             "edited.json",
             "",
-            {'failure["schedule"][0]': 'failure["schedule"][-1]'},  # a lost heartbeat
+            {
+                "from paxos_des.paxos import schedule_path": SAVE_ONE_LOSS,
+                'schedule_path("ignores-accepted-values")': 'Path("one-loss.json")',
+                'failure["schedule"][0]': 'failure["schedule"][-1]',  # a lost heartbeat
+            },
             writes={"edited.json": '"answer": 3000'},
         ),
         Example("show edited.json", "agreement is not violated … Heartbeat … take 3 ms"),
@@ -211,7 +222,7 @@ EXPECTED = {
         Example("replay", DISAGREES_AGAIN),
         Example("show", f"{DISAGREES} … sends Promise(…votes=())"),
         Example("--step", "buggy.py, Acceptor.acceptor"),
-        Example("--all", "overrides … lose the Heartbeat"),
+        Example("--all", "overrides … lose every message from leader-0 to leader-1"),
         Example("--without", "agreement is not violated … override 1"),
         Example("--protocol", FIXED),
         Example("shrink", DISAGREES, writes={"test_small.py": "small.json"}),
@@ -337,8 +348,8 @@ def run(kind, text):
     words = []
     for word in shlex.split(text.partition(" > ")[0])[1:]:
         words += map(str, Path().glob(word)) if word.endswith("*.json") else [word]
-    if "--step" in words:  # the page's number is from another run, so take the last step
-        words[-1] = re.findall(r"(?m)^ *#(\d+)", in_process(*words[:-2])[1])[-1]
+    if "--step" in words:  # the page's number is from another run, so take an acceptor's last step
+        words[-1] = re.findall(r"(?m)^ *#(\d+) .*s  acceptor-", in_process(*words[:-2])[1])[-1]
     code, printed, complaints = in_process(*words)
     return code, complaints + printed
 
@@ -397,6 +408,7 @@ def test_a_reader_can_follow_a_page_with_the_starter(name):
             Path(file).write_text(saved[file], encoding="utf-8")
         elif kind == "diff":
             apply_diff(text, saved, Path.cwd())
+            Scenario(protocol="multi.py")  # reloads edited files, as a command's new process would
         else:
             if ONLY in text and kind == "command":
                 _, printed = run(kind, command_on_starter(text))
