@@ -54,6 +54,8 @@ CALLS = [
     "node.reply(it)",
     "node.reply(request, it)",
     "node.reply(request, waits=it)",
+    "node.refuse(it)",
+    "node.refuse(request, waits=it)",
     "node.redirect(it, 'node-1')",
     "node.redirect(request, it)",
     "node.start_process(it)",
