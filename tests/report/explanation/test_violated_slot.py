@@ -60,10 +60,11 @@ def test_the_table_has_the_violated_slot_in_ballot_order(slot, title, low, high,
 @pytest.mark.parametrize("checks", [None, ["agreement"]])
 def test_the_step_that_breaks_the_rule_is_shown_with_its_sender(checks):
     told = assert_explained(scripted_run(overwriting(), checks, disks="on", fsync="2ms"))
-    (marked,) = [one.call for one in told.moments if "✗ violates proposals" in one.texts]
+    (vote,) = [one for one in told.moments if "votes for y" in " ".join(one.texts)]
 
-    assert (marked.node, marked.message.line) == ("node-2", 5)
-    assert marked.source in [one.call for one in told.moments]
+    assert (vote.call.node, vote.call.message.line) == ("node-2", 5)
+    assert vote.call.source in [one.call for one in told.moments]
+    assert ("✗ violates proposals" in vote.texts) == (checks is None)  # only if it was selected
 
 
 def test_the_head_names_the_step_that_breaks_a_promise_and_its_sender():
@@ -201,10 +202,11 @@ def test_a_disagreement_names_the_value_without_a_quorum(checks):
     script = [((2,), VoteCast(0, 1, "y")), ((0, 1), VoteCast(0, 2, "x"))]
     told = assert_explained(scripted_run([*script, ((0,), (0, "x")), ((1,), (0, "y"))], checks))
     (sentence,) = [one for one in told.head if "without a quorum" in one]
-    (marked,) = [one.call for one in told.moments if "✗ violates learned-chosen" in one.texts]
+    (learning,) = [one for one in told.moments if "learns 'y'" in " ".join(one.texts)]
 
     assert re.match("node-1 learned '?y.* only node-2 had voted", sentence)
-    assert marked.node == "node-1"
+    assert learning.call.node == "node-1"
+    assert ("✗ violates learned-chosen" in learning.texts) == (checks is None)
 
 
 def test_two_chosen_values_both_have_a_quorum():
