@@ -120,7 +120,7 @@ def test_a_saved_trace_has_the_verdict_of_its_run(kind):
 @pytest.mark.parametrize("kind", ["dropped-call", "unused-member"])
 def test_replay_does_not_confirm_a_fix_whose_code_does_not_run(kind):
     simulate("own", **Mistake(on_start("self.learned(99, self.name)")).write()).save("bug.json")
-    MISTAKES[kind].write()
+    Scenario(protocol=MISTAKES[kind].write()["protocol"])  # naming the file imports it again
 
     code, printed, _ = in_process("replay", "bug.json", "--json")
     assert (code, f"[{kind}]" in json.loads(printed)["reason"]) == (3, True)
