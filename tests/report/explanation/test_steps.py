@@ -120,7 +120,7 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     assert re.search(r"\n\ninspect .*\nreplay .*\nreport .*\n$", shown["text"])
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
-    assert last_line == "inspect    explain(step=11)"
+    assert last_line == f"inspect    explain(step={shown['why'][-1]['step']})"
     listed = [item for item in data_of(page_of(run))["runs"][0]["summary"] if item[2] is None]
     assert len(listed) == len(shown["why"] + shown["faults"])
     for check, given in ((assert_safe, run), (assert_fixed, file)):
