@@ -337,6 +337,7 @@ def test_hypothesis_does_not_shrink_our_error(monkeypatch):
 
     with pytest.raises(NotSimulatedError, match=OURS):
         test()
+    seeds.discard(0)  # of the runs that measure the time scale
     assert len(seeds) == 1  # the first run in the search of one example
 
 
