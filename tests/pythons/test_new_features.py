@@ -229,7 +229,7 @@ def test_what_python_leaves_for_later_reaches_the_workers(source, tmp_path):
 
 @since(3, 15)
 def test_an_adapter_cannot_share_its_library_by_a_lazy_import(tmp_path):
-    code, output = paxos_des(tmp_path, LAZY, "run --protocol mine.py:Shares")
+    code, output = paxos_des(tmp_path, LAZY, "run --protocol node=mine.py:Shares")
 
     assert (code, "all nodes would share helper" in output) == (2, True), output
 
