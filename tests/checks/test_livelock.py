@@ -13,6 +13,8 @@ from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import TimerEvent
 
+ABOUT_SETTINGS = " Even correct code may miss this deadline with request_timeout = 2 s."
+
 
 class Campaign(NamedTuple):
     term: int
@@ -79,6 +81,7 @@ def test_it_names_what_repeats_and_nothing_else():
     assert run_of(SplitVote).first_violation.message.endswith(
         "In a sample from 0 µs to 900 ms, these messages repeat: Campaign (36 times from node-0, "
         "node-1, node-2); and these timers repeat: election (18 times at node-0, node-1, node-2)."
+        + ABOUT_SETTINGS
     )
 
 
@@ -98,7 +101,9 @@ def test_it_says_when_the_repetition_has_stopped():
     message = run_of(SplitVote, terms=3).first_violation.message
 
     assert "Campaign (18 times" in message
-    assert message.endswith("Between 450 ms and 1 s, no message is sent and no timer fires.")
+    assert message.endswith(
+        f"Between 450 ms and 1 s, no message is sent and no timer fires.{ABOUT_SETTINGS}"
+    )
 
 
 class Burst(SplitVote):
