@@ -36,7 +36,7 @@ def whole(nodes):
 
 
 class Flawed(Node):
-    """It always has its `bug`. It has its `flaw` with some probability, or else after a restart."""
+    """It always has its `bug`. It has its `flaw` with some probability, or else after 4 s."""
 
     invariants = (whole,)
     params = {"bug": "none", "flaw": "none", "odds": 0.0, "late": 0.0}  # noqa: RUF012
@@ -91,7 +91,7 @@ def _few_runs(monkeypatch):
 @example("breaks", "disagrees", 0.1)
 @example("breaks", "none", 0.1)
 def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
-    made, real = [], Failure.simulate
+    made, real, fix = [], Failure.simulate, changed(bug, flaw=flaw, odds=odds)
 
     def noted(*arguments, **keywords):
         made.append(real(*arguments, **keywords))
@@ -103,10 +103,11 @@ def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
 
     in_search = patch.object(random_delays, "simulate", noted_in_search)
     with patch.object(Failure, "simulate", noted), in_search:
-        replayed = verdict.replay_failure(changed(bug, flaw=flaw, odds=odds))
+        replayed = verdict.replay_failure(fix)
 
     again = [simulate(one.scenario, seed=one.seed, schedule=one.overrides) for one in made]
-    if not any(one.violations for one in again):
+    raises_when_calm = flaw == "raises" and not odds  # in the long run that explains the replies
+    if not (raises_when_calm or any(one.violations for one in again)):
         assert replayed.verdict == "ok"
     else:
         assert replayed.verdict == ("violated" if bug == flaw != "raises" else "unknown")
@@ -184,7 +185,8 @@ def test_a_mistake_of_the_caller_is_no_verdict(wrong):
 @pytest.mark.own_errors
 def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(monkeypatch):
     fixed = changed("breaks")
-    varied = fixed.scenario.replace(delay="uniform 1ms 90ms", drop=0.01)
+    # The runs that measure the time scale judge nothing.
+    varied = fixed.scenario.replace(delay="uniform 1ms 90ms", drop=0.01, time_scale=1)
     delay = next(one for one in simulate(varied, seed=0).schedule if one.key.kind == "delay")
     fixed = replace(fixed, scenario=varied, schedule=(delay,))
     finish, finished, broken = Simulation.finish, [], None
