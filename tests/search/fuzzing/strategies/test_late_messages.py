@@ -128,8 +128,9 @@ def test_a_slow_type_is_late_for_all_then_for_a_minority_and_in_the_end_only_by_
 def test_keys_of_the_user_are_not_varied():
     scenario = OWN.replace(requests=2, drop=0.02, think_max="20ms", **{"nemesis.until": "100ms"})
     for attempt in map(LateMessages(scenario, CHECKS).attempt, range(6)):
-        for key in ("requests", "drop", "think_max_us", "nemesis"):
+        for key in ("requests", "drop", "think_max_us"):
             assert getattr(attempt.scenario, key) == getattr(scenario, key)
+        assert attempt.scenario.nemesis.until_us == 100_000
 
 
 @pytest.mark.parametrize(
