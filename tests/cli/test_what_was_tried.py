@@ -45,7 +45,7 @@ def _project(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("seconds", "late", "stuck"), [(2, 0, 0), (25, 1, 0), (10**9, 0, 1)])
 def test_a_missed_deadline_is_late_or_stuck(seconds, late, stuck):
     search = f"fuzz late.py --seeds 9 --no-shrink --out out --set params.seconds={seconds}".split()
-    search += "--jobs", "1"
+    search += "--jobs", "1", "--set", "time_scale=1"  # the tick would lengthen the deadline
 
     code, printed, _ = in_process(*search)
     report = json.loads(in_process(*search, "--json")[1])  # from the journal
