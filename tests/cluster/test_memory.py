@@ -32,7 +32,7 @@ def test_a_failed_allocation_is_not_a_violation(kind):
         simulate("own", protocol=kind)
     with pytest.raises(NotSimulatedError, match="out of memory"):
         fuzz(protocol=kind, seeds=2, jobs=1)
-    assert in_process("run", "--protocol", f"{__file__}:{kind.__name__}")[0] == 3
+    assert in_process("run", "--protocol", f"node={__file__}:{kind.__name__}")[0] == 3
 
 
 LEAKS = """
