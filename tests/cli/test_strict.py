@@ -51,7 +51,7 @@ def search(protocol, *options):
         (Settles, [], 0, ""),
         (Settles, ["own", "--check", "something-chosen"], 0, ""),
         (DeadHandler, [], 3, "DeadHandler.on_timer"),
-        (Settles, ["own"], 3, "settles"),
+        (Settles, ["own"], 0, ""),
         (Misspelt, ["duel"], 3, "Misspelt.on_learned"),
     ],
 )
@@ -62,6 +62,13 @@ def test_only_strict_mode_fails_on_advisory_findings(protocol, options, expected
     assert reason in printed
     assert ("With --strict" in printed) == bool(expected)
     assert search(protocol, *options)[0] == 0
+
+
+@pytest.mark.parametrize("options", [[], ["--strict"]])
+def test_a_condition_without_a_deadline_fails_in_either_mode(options):
+    code, printed, _ = search(Settles, "own", "--strategy", "random-delays", *options)
+
+    assert (code, "settles" in printed) == (3, True)
 
 
 def test_json_contains_both_verdicts():
