@@ -41,6 +41,7 @@ SHRINKING_BY_CHECK = Stage(runs=15, events_max=100_000)
 SHRINKING_BY_TEST = Stage(runs=30, events_max=40_000)
 EXPLAINING = Stage(runs=20, events_max=25_000)
 DRAWING = Stage(runs=30, events_max=15_000)
+TRYING_USUAL_SIZE = Stage(runs=6, events_max=200_000)
 
 
 class WorkBudget(NamedTuple):

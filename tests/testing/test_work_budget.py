@@ -56,7 +56,7 @@ def test_nothing_is_repeated_once_the_search_has_spent_the_budget(deadline, monk
 
     run, notes = report(lambda run: run.stats.answered, deadline)
 
-    assert len(finished) <= 5  # three of them measure the protocol
+    assert len(finished) <= 2 + (2 if deadline else 5)  # the first two measure the protocol
     assert "too long to shrink and save" in notes
     assert ("liveness is violated" in notes) == bool(deadline)
     assert simulate(run.scenario, seed=run.seed).digest == run.digest
