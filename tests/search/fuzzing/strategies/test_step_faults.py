@@ -192,7 +192,8 @@ def test_a_failure_at_steps_lists_its_faults():
 
 @pytest.mark.quality
 def test_shrinking_finds_a_shorter_run_with_faults_at_the_same_steps():
-    found = next(it for it in failures_with_rules(OLD_TERM) if it.steps > 400)
+    repeated = (it.replayable() for it in failures_with_rules(OLD_TERM))
+    found = next(it for it in repeated if it.steps > 400)
     shrunk = shrink(
         Failure.of(found.scenario, found.schedule(), found.violation.check), runs_max=300
     )
