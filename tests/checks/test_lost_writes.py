@@ -88,6 +88,17 @@ def test_a_write_is_lost_if_the_log_moves_past_it(result):
     assert [one["event"] for one in run.violations[0].entries] == ["invoke", "complete", "learn"]
 
 
+def test_a_reply_that_a_later_one_contradicts_is_no_acknowledgement():
+    class Declines(Server):
+        def log(self, slot, request):
+            yield from super().log(slot, request)
+            self.reply(request, "done")  # as if an earlier attempt had got through
+
+    run = simulate(scenario(Declines, delay="1ms", params={"usual": "busy", "skipped": "busy"}))
+
+    assert run.verdicts["lost-write"] == "ok"
+
+
 def test_a_write_is_lost_even_if_the_workload_never_ends():
     endless = scenario(requests=1_000, delay="100ms", request_timeout="1s", horizon="1s")
 
