@@ -28,6 +28,7 @@ from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.shrinking.choice_passes import simpler_faults
 from paxos_des.search.shrinking.scenario_passes import other_numbers
 from paxos_des.search.shrinking.shrink import shrink
+from paxos_des.support.diagnostics import Policy, reporting
 from paxos_des.testing import runs, strategies
 
 FIRST_SEEDS = {"truncation-lost-in-crash": 236}
@@ -99,8 +100,11 @@ def test_a_mutant_is_found_and_passes_after_its_fix(find, name):
 @saved_and_searched
 def test_a_mistake_is_found_and_passes_after_its_fix(find, name):
     bug = mistake(name)
+    # Two-phase commit replies "abort" only after a fault, so that looks like a refusal.
+    ignored = ["unmarked-refusal"] if name.endswith(("Coordinator", "Participant")) else []
 
-    assert_needs_its_bug(find(bug), bug.twin)
+    with reporting(Policy.of(ignored, (), strict=False)):
+        assert_needs_its_bug(find(bug), bug.twin)
 
 
 @pytest.mark.unbudgeted("main use")
