@@ -37,6 +37,7 @@ from paxos_des.hosting.aliases import objects_of
 from paxos_des.hosting.files.file_objects import RawFile
 from paxos_des.hosting.life import RUNNING
 from paxos_des.hosting.patches import C_FUNCTION
+from paxos_des.support.live_objects import live_objects
 
 _FRAMES = {GeneratorType: "gi_frame", CoroutineType: "cr_frame", AsyncGeneratorType: "ag_frame"}
 _HARMLESS = ("asyncio.", "paxos_des.hosting.")
@@ -140,7 +141,7 @@ def _call(function: Any, one: object) -> None:
 
 def _objects_since(first: _Mark) -> list[Any]:
     """Return the new objects from a mark on. Those before it can be of hundreds of runs."""
-    objects = gc.get_objects(0)
+    objects = live_objects(0)
     with suppress(ValueError):  # the mark is no longer new
         del objects[: -1 - indexOf(map(is_, reversed(objects), repeat(first)), True)]  # noqa: FBT003
     return objects
@@ -207,9 +208,7 @@ def _on_collection(phase: str, _: object) -> None:
     else:
         keep_remains(system.may_finalize)
         of_nodes = {id(one) for remains in list(_released) for one in remains.objects()}
-        found = objects_of(
-            gc.get_objects(), lambda kind: kind is not _Mark and _is_of_interest(kind)
-        )
+        found = objects_of(live_objects(), lambda kind: kind is not _Mark and _is_of_interest(kind))
         SPARED.extend(one for one in map(_finalized_with, found) if id(one) not in of_nodes)
 
 

@@ -31,6 +31,7 @@ from paxos_des.hosting.isolation.own_loggers import OwnLoggers
 from paxos_des.hosting.life import RUNNING, running_system
 from paxos_des.hosting.patches import C_FUNCTION, patch, patch_alias
 from paxos_des.names import is_of_package
+from paxos_des.support.live_objects import live_objects
 from paxos_des.support.shell_words import is_windows
 
 FILE_CLASSES = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO)
@@ -215,7 +216,7 @@ class _RealObjects:
             self._searched, self._handles, self._holds_owner = {}, [], False
 
     def _search(self, numbers: dict[int, int]) -> None:
-        found = objects_of(gc.get_objects(), lambda kind: kind in FILE_CLASSES or _is_handle(kind))
+        found = objects_of(live_objects(), lambda kind: kind in FILE_CLASSES or _is_handle(kind))
         self._files = [weakref.ref(one) for one in found if _is_writable(one, numbers)]
         if handles := [one for one in found if _is_handle(type(one))]:
             owners = gc.get_referrers(*handles)

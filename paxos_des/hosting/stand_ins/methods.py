@@ -6,7 +6,6 @@ Outside a node, each replacement calls the real method.
 # ruff: noqa: ANN401 - arguments are passed on
 
 import datetime as dt
-import gc
 import re
 import sys
 from collections.abc import Callable, Iterator
@@ -32,6 +31,7 @@ from paxos_des.hosting.patches import patch, patch_alias
 from paxos_des.hosting.stand_ins.thread_locals import SHARED_LOCALS
 from paxos_des.hosting.threads.locks import LOCK_METHODS
 from paxos_des.hosting.threads.thread_functions import THREAD_METHODS
+from paxos_des.support.live_objects import live_objects
 
 _OF_GENERATORS = ("random", "getrandbits", "gauss", "seed", "getstate", "setstate")
 """The methods of `Random` that use its state. The others call these."""
@@ -80,7 +80,7 @@ def _stored_methods() -> list[Any]:
     """Find real methods that were stored before the run, as by `default_factory=datetime.now` or
     `acquire = LOCK.acquire`. A `Condition` looks its own up again.
     """
-    found = objects_of(gc.get_objects(), {BuiltinMethodType, Condition}.__contains__)
+    found = objects_of(live_objects(), {BuiltinMethodType, Condition}.__contains__)
     known = {id(method) for one in found if type(one) is Condition for method in vars(one).values()}
     methods = (one for one in found if type(one) is BuiltinMethodType and id(one) not in known)
     return list(filter(_is_replaced, methods))

@@ -24,6 +24,7 @@ from paxos_des.hosting.life import RUNNING
 from paxos_des.hosting.patches import patch
 from paxos_des.hosting.polling import Selector
 from paxos_des.hosting.threads.threads import Threads, Values
+from paxos_des.support.live_objects import live_objects
 
 _Real: Any = threading.local
 _ABSENT: Any = object()
@@ -171,7 +172,7 @@ class _SharedLocals:
 
     def _search(self) -> None:
         known, self._searched = set(map(id, self._plain)), self._imports
-        self._plain = list(map(weakref.ref, objects_of(gc.get_objects(), {_Real}.__contains__)))
+        self._plain = list(map(weakref.ref, objects_of(live_objects(), {_Real}.__contains__)))
         if self._turn is not None:  # its thread has imported a module
             new = [weak for weak in self._plain if id(weak) not in known]
             _swap(new, self._turn[0], inherits=self._turn[1])
