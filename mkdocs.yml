@@ -27,7 +27,6 @@ nav:
       - Getting started: getting-started.md
       - Test your own protocol: own-protocols.md
       - Concepts and glossary: concepts.md
-      - System and fault model: fault-model.md
       - Verdicts and exit codes: verdicts.md
       - Paxos in ten minutes: paxos-in-ten-minutes.md
   - Guides:
@@ -42,11 +41,9 @@ nav:
       - Model checking: explore.md
       - Property-based testing with Hypothesis: hypothesis.md
       - Replay and shrink counterexamples: replaying.md
-      - HTML reports and diagrams: run-pages.md
       - Read a trace: traces.md
       - Check a client history: histories.md
       - Parameter sweeps: sweeps.md
-      - Throughput and batching: load.md
       - Measured networks: measured-networks.md
   - Recipes: recipes.md
   - Examples:
@@ -64,7 +61,6 @@ nav:
       - Faults: reference/faults.md
       - Hosted libraries: reference/libraries.md
       - Multi-Paxos: reference/paxos.md
-      - Paxos extension points: reference/roles.md
       - SimPy environments: reference/simpy.md
       - Fuzzing reference: reference/fuzzing.md
       - Hypothesis reference: reference/hypothesis.md
@@ -73,7 +69,6 @@ nav:
       - Trace events: reference/trace-events.md
       - Client histories: reference/histories.md
       - Sweep reference: reference/sweeps.md
-      - Sweep metrics: reference/metrics.md
       - Measurement files: reference/measurements.md
   - About:
       - Limits and alternatives: limits.md

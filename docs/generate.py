@@ -8,17 +8,14 @@ from docs import reference, run_pages
 
 FOLDER = Path(__file__).parent
 NOTICE = "<!-- Made from the code by `make reference`. Do not edit. -->"
-INSIDE = {"reference/strategies.md": "reference/fuzzing.md"}
-"""Tables that have no page of their own. Each replaces the table below `NOTICE` in that page."""
 
 
 def tables() -> Iterator[tuple[str, str]]:
     """Yield the path and the content of each page that takes no time to make."""
     for path, page in reference.PAGES.items():
-        if path in INSIDE:
-            yield INSIDE[path], _with_table(INSIDE[path], page())
-        else:
-            yield path, _marked(page())
+        yield path, _marked(page())
+    for path, makers in reference.TABLES.items():
+        yield path, _with_tables(path, [make() for make in makers])
 
 
 def slow_pages() -> Iterator[tuple[str, str]]:
@@ -31,10 +28,13 @@ def slow_pages() -> Iterator[tuple[str, str]]:
     yield run_pages.PRIMER, run_pages.with_diagrams(primer)
 
 
-def _with_table(path: str, table: str) -> str:
-    page = (FOLDER / path).read_text(encoding="utf-8")
-    before, after = re.split(rf"{re.escape(NOTICE)}\n\n(?:\|.*\n)+", page)
-    return f"{before}{NOTICE}\n\n{table}\n{after}"
+def _with_tables(path: str, new_tables: list[str]) -> str:
+    """Return a hand-written page in which the table below each `NOTICE` is replaced."""
+    old = (FOLDER / path).read_text(encoding="utf-8")
+    page, *texts = re.split(rf"{re.escape(NOTICE)}\n\n(?:\|.*\n)+", old)
+    for table, text in zip(new_tables, texts, strict=True):
+        page += f"{NOTICE}\n\n{table}\n{text}"
+    return page
 
 
 def _marked(page: str) -> str:

@@ -93,7 +93,7 @@ def gallery() -> str:
 _INTRODUCTION = """# Bug gallery
 
 Each [built-in bug](variants.md#built-in-bugs) comes with a saved counterexample.
-`paxos-des show NAME --html bug.html` writes an [HTML report](run-pages.md) that explains it step by
+`paxos-des show NAME --html bug.html` writes an [HTML report](replaying.md) that explains it step by
 step. On the website built by `make docs`, each name links to its report.
 
 Start with **accept-below-promise**, **ignores-accepted-values** and **volatile-vote**.

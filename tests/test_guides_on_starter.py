@@ -177,12 +177,12 @@ EXPECTED = {
             "in 1 run … 100.0% … 1 ok",
             WITHOUT_HEARTBEAT_KEYS | {"heartbeat_timeout=200ms,500ms": "leaders=3"},
         ),
+        Example("busy.toml", "4000 … queue grows … 2 ok", {"--vary batch_size=1,8": ""}),
         Example("load_table", "latency.pdf", writes={"summary.csv": "failed_acceptors"}),
         # After the election, a request takes between 2 and 3 ms even with two failed acceptors.
         Example("compare", re.compile(r"(?m)^1 +2 +2\d{3}\.0 ")),
         Example("plan.toml", "2 runs: 2 ok", {"toml": "toml --vary acceptors=3 --vary drop=0.1"}),
     ],
-    "load": [Example("busy.toml", "4000 … queue grows … 2 ok", {"--vary batch_size=1,8": ""})],
     "recipes": [
         Example("nearest", f"{OK} 5 acceptors … answered 100 requests"),
         Example("Frankfurt", f"{OK} … answered 100 requests"),
@@ -227,6 +227,10 @@ EXPECTED = {
         Example("--protocol", FIXED),
         Example("shrink", DISAGREES, writes={"test_small.py": "small.json"}),
         Example("pytest", "agreement is again violated … 1 failed"),
+        Example("bug.html", "Saved", writes={"bug.html": "<html"}),
+        Example("--html", OK, writes={"duel-7.html": "<html", "duel-7.svg": "leader-2"}),
+        Example("timeline", "", writes={"duel-7.html": "<html", "duel-7.svg": "leader-2"}),
+        Example("stale-read.svg", "Saved", writes={"stale-read.svg": "Promise"}),
     ],
     "scenarios-and-faults": [
         Example(
@@ -262,12 +266,6 @@ EXPECTED = {
         Example("--mermaid", "sequenceDiagram … Prepare"),
         Example("--shiviz", 'client-0 {"client-0":1} … send Prepare'),
         Example("--perfetto", '"name":"thread_name" … "acceptor-2"'),
-    ],
-    "run-pages": [
-        Example("bug.html", "Saved", writes={"bug.html": "<html"}),
-        Example("--html", OK, writes={"duel-7.html": "<html", "duel-7.svg": "leader-2"}),
-        Example("timeline", "", writes={"duel-7.html": "<html", "duel-7.svg": "leader-2"}),
-        Example("stale-read.svg", "Saved", writes={"stale-read.svg": "Promise"}),
     ],
     "concepts": [Example("schedule=", "overrides, such as … the same run: True")],
     "measured-networks": [
