@@ -24,18 +24,17 @@ not_in_nav: |
 nav:
   - Start:
       - Overview: index.md
-      - Getting started: getting-started.md
       - Test your own protocol: own-protocols.md
+      - Write a protocol in SimPy: simpy.md
       - Concepts and glossary: concepts.md
       - Verdicts and exit codes: verdicts.md
       - Paxos in ten minutes: paxos-in-ten-minutes.md
   - Guides:
       - Check linearizability and liveness: nodes.md
-      - Liveness: liveness.md
       - Scenarios and fault injection: scenarios-and-faults.md
       - Test a library: libraries.md
+      - Fix a bug in the built-in Paxos: paxos-tutorial.md
       - Modify Paxos: variants.md
-      - Write a protocol in SimPy: simpy.md
       - Fuzzing: fuzzing.md
       - Write an adversary: adversary.md
       - Model checking: explore.md
@@ -55,6 +54,7 @@ nav:
       - Python API: reference/python.md
       - Node API: reference/nodes.md
       - Checks: reference/checks.md
+      - Liveness: liveness.md
       - Warnings: reference/diagnostics.md
       - Scenarios: reference/scenarios.md
       - Scenario keys: reference/scenario-keys.md

@@ -13,6 +13,7 @@ from tempfile import TemporaryDirectory
 from playwright.sync_api import sync_playwright
 
 from paxos_des import Scenario, simulate
+from paxos_des.cli.init import STARTER
 from paxos_des.report.page.page import write_page
 from paxos_des.search import Failure
 from paxos_des.sweep import plot_service, sweep
@@ -22,11 +23,14 @@ README = Path(__file__).parents[1] / "README.md"
 
 
 def failure_of_readme(folder: Path) -> Failure:
-    """Save the README's acceptor in a directory, and find its bug with the README's command."""
+    """Plant the README's bug in the starter, and find it with the README's command."""
     text = README.read_text(encoding="utf-8")
-    ((name, source),) = re.findall(r"(?s)`(my_acceptor.py)`:\s+```python\n(.*?)```", text)
-    (line,) = re.findall(rf"(?m)^\$ paxos-des (fuzz {name} .*)", text)
-    (folder / name).write_text(source, encoding="utf-8")
+    correct, planted = re.findall(r"```diff\n-(.*)\n\+(.*)", text)[0]
+    (line,) = re.findall(r"(?m)^\$ paxos-des (fuzz .*)", text)
+    protocol = folder / line.split()[1]
+    protocol.parent.mkdir()
+    source = (STARTER / "multi.py.template").read_text(encoding="utf-8")
+    protocol.write_text(source.replace(correct, planted), encoding="utf-8")
     command = [sys.executable, "-m", "paxos_des", *line.split(), "--jobs", "1"]
     subprocess.run(command, cwd=folder, check=False, stdout=subprocess.DEVNULL)  # noqa: S603 - our own page
     (file,) = folder.glob("found/*.json")

@@ -42,7 +42,8 @@ OTHER_PROTOCOLS = (
     "own-protocols",
     "simpy",
 )
-PAGES = {"README": README} | {
+AFTER_THE_STARTER = README[README.index("## Check agreement") :]
+PAGES = {"README": AFTER_THE_STARTER} | {
     name.removesuffix(".md"): text
     for name, text in DOCS.items()
     if "/" not in name and name.removesuffix(".md") not in OTHER_PROTOCOLS
@@ -69,9 +70,6 @@ def acceptor(name, old, new, methods=""):
 
 
 SUBCLASSES = {
-    "my_acceptor.py": acceptor(
-        "MyAcceptor", "if message.ballot <", "if isinstance(message, Prepare) and message.ballot <"
-    ),
     "shortcut.py": acceptor(
         "Shortcut",
         ">= message.slot",
@@ -133,26 +131,17 @@ shrink(run).failure.save("one-loss.json")
 WITHOUT_HEARTBEAT_KEYS = {"--set heartbeat_interval=50ms": "", "--set heartbeat_timeout=200ms": ""}
 EXPECTED = {
     "README": [
-        Example("my_acceptor.py", "MyAcceptor and Leader … promises is violated"),
-        Example("--step", "my_acceptor.py, MyAcceptor.acceptor"),
-        Example("replay", "promises is again violated"),
         Example("test_agreement.py", "1 passed"),
         Example("sweep", "5 acceptors", availability=[100, 100, 100, 0]),
-        Example("run my_paxos", OK, {"my_paxos/": ""}),
     ],
-    "getting-started": [
-        Example("--seed 1", "Shortcut and Leader · ok"),
+    "paxos-tutorial": [
         Example("--out my-bug", f"{DISAGREES} … --seed {DUEL_SEED}"),
         Example("--seed 73", DISAGREES, {"73": f"{DUEL_SEED}"}),
-        Example("replay", DISAGREES_AGAIN),
-        Example("pytest", "agreement is again violated … 1 failed"),
         Example("show", "slot 0 acceptor-0 acceptor-1 acceptor-2 … chosen … chosen"),
         Example("--step", "shortcut.py, Shortcut.acceptor"),
         Example("replay", FIXED),
         Example("pytest", "1 passed"),
-        Example("liveness_deadline", "3 ok, 0 violated"),
         Example("--seeds 100", "Shortcut and Leader … 3 ok, 0 violated"),
-        Example("test_shortcut.py", "1 passed"),
     ],
     "hypothesis": [
         Example("test_leaders.py", f"{DISAGREES} … paxos-des replay … 1 failed"),

@@ -3,25 +3,13 @@
 import re
 
 import pytest
-from pages import CONFTEST, README, ROOT, assert_current, blocks, follow, type_all
+from pages import CONFTEST, README, ROOT, assert_current, blocks, commands, follow, type_all
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
 pytestmark = pytest.mark.unbudgeted("manual")
 
 pytest_plugins = ["pytester"]
-LONGER_SEARCH = "paxos-des fuzz my_acceptor.py --max-failures 2 --jobs 1 --out found"
-REPAIRED_ACCEPTOR = """\
-from paxos_des.paxos import Accept, Acceptor, Promised
-
-
-class MyAcceptor(Acceptor):
-    def on_message(self, sender, message):
-        if isinstance(message, Accept) and message.ballot > self.promised_ballot:
-            self.promised_ballot = message.ballot
-            self.storage["promised"] = Promised(message.ballot, from_slot=0)
-        super().on_message(sender, message)
-"""
 
 
 def test_its_make_targets_exist() -> None:
@@ -32,12 +20,19 @@ def test_its_make_targets_exist() -> None:
     assert named <= set(re.findall(r"^(\w+):", makefile, re.MULTILINE))
 
 
+def test_make_demo_suggests_its_first_commands() -> None:
+    makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
+    suggested = re.findall(r'echo "  (paxos-des .*)"', makefile)
+
+    assert suggested == [one for one in commands(README) if one.startswith("paxos-des")][:2]
+
+
 def test_it_counts_the_built_in_bugs() -> None:
     assert f"the {len(list(SCHEDULES.glob('*.json')))} built-in bugs" in README
 
 
 def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.Pytester) -> None:
-    _, snippet = blocks("python", README)
+    (snippet,) = blocks("python", README)
     (bug,) = re.findall(r'use `protocol="(.*?)"`', README)
     pytester.makepyfile(snippet.replace("multi-paxos", bug))
 
@@ -56,9 +51,5 @@ def test_a_reader_who_follows_it_sees_what_it_shows_and_says(tmp_path, pytestcon
 
     assert (tmp_path / "failed-acceptors.png").is_file()
     assert list(tmp_path.glob("found/promises-*.html"))
-    type_all(f"```console\n$ {LONGER_SEARCH}\n```\n", tmp_path)
-    assert list(tmp_path.glob("found/durability-*.json"))
-
-    (tmp_path / "my_acceptor.py").write_text(REPAIRED_ACCEPTOR, encoding="utf-8")
-    after_the_repair = type_all("```console\n$ pytest -q found\n```\n", tmp_path)
-    assert [one.code for one in after_the_repair] == [0, 0]
+    after_the_fix = type_all("```console\n$ pytest -q found\n```\n", tmp_path)
+    assert [one.code for one in after_the_fix] == [0, 0]

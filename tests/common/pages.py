@@ -63,6 +63,12 @@ def apply_diff(diff: str, files: dict[str, str], folder: Path) -> None:
     (folder / file).write_text(files[file], encoding="utf-8")
 
 
+def starters_in(folder: Path) -> dict[str, str]:
+    """Return the protocols that `init` has written, by their paths in the folder."""
+    paths = [*folder.glob("multi.py"), *folder.glob("*/multi.py")]
+    return {str(path.relative_to(folder)): path.read_text(encoding="utf-8") for path in paths}
+
+
 def commands(text: str) -> list[str]:
     """Return the commands that a page tells its reader to type; an exit code as a comment."""
     joined = "".join(blocks("console", text)).replace("\\\n", "")
@@ -141,8 +147,7 @@ def follow(page: str, folder: Path) -> str:
             files[name] = text
             (folder / name).write_text(text, encoding="utf-8")
         if kind == "diff":
-            if (folder / "multi.py").exists():  # `init` has written it
-                files["multi.py"] = (folder / "multi.py").read_text(encoding="utf-8")
+            files |= starters_in(folder)
             apply_diff(text, files, folder)
         elif kind == "python":
             printed = run_python(text, folder)

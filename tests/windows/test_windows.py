@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from excerpts import is_shown
-from pages import README, ROOT, blocks, commands
+from pages import BLOCK, README, ROOT, apply_diff, blocks, commands, starters_in
 from programs import results_of
 from windows.linux_results import FOLDER, RUNS, SEARCHES, digest_of
 
@@ -73,24 +73,31 @@ def test_the_saved_failures_of_the_built_in_bugs_replay():
 
 
 def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
-    acceptor, test = blocks("python", README)
-    (tmp_path / "my_acceptor.py").write_text(acceptor, encoding="utf-8")
+    (test,) = blocks("python", README)
     (tmp_path / "test_agreement.py").write_text(test, encoding="utf-8")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
     for name in ("raft", "pysyncobj"):
         shutil.copytree(ROOT / "experiments" / name, tmp_path / "experiments" / name)
 
-    lines = [line for line in commands(README) if line.startswith(("paxos-des", "pytest"))]
-    lines = [line.partition("  #")[0] for line in lines]
-    lines.append("paxos-des run --protocol experiments/raft/raft.py:Raft --seed 1")
-    lines.append("paxos-des replay experiments/pysyncobj/partial-snapshot.json")
-    codes, outputs = zip(*(typed(line, tmp_path) for line in lines), strict=True)
+    lines, results = [], []
+    for _, kind, text in BLOCK.findall(README):
+        if kind == "diff":
+            apply_diff(text, starters_in(tmp_path), tmp_path)
+        elif kind == "console" and "make " not in text:
+            for line in commands(f"```console\n{text}```"):
+                lines.append(line.partition("  #")[0])
+                results.append(typed(lines[-1], tmp_path))
+    results.append(
+        typed("paxos-des run --protocol experiments/raft/raft.py:Raft --seed 1", tmp_path)
+    )
+    results.append(typed("paxos-des replay experiments/pysyncobj/partial-snapshot.json", tmp_path))
+    codes, outputs = zip(*results, strict=True)
 
     printed = " ".join(" ".join(outputs).split())
-    assert codes == (0, 1, 0, 1, 0, 0, 0, 0, 1), printed
+    assert codes == (0, 0, 1, 1, 0, 0, 0, 0, 1), printed
     assert is_shown("".join(blocks("text", README)), printed), printed
     assert SAME in outputs[-1]
-    assert "not the same" not in printed
+    assert SAME in outputs[3]  # the replay before the fix
     sweep = next(line for line in lines if line.startswith("paxos-des sweep"))
     assert typed(f"{sweep.partition(' --plot')[0]} --out measured --plot", tmp_path)[0] == 0
     assert list(tmp_path.glob("measured/**/*.png")) + list(tmp_path.glob("measured/**/*.svg"))
