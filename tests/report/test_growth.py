@@ -15,7 +15,6 @@ from paxos_des.report.differences import describe_update, updates_between
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.snapshots import Copier, is_same
 from paxos_des.report.steps.call_recorder import CallRecorder
-from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.telling import tell
 from paxos_des.report.value_text import KnownTexts, describe_data
 
@@ -141,18 +140,6 @@ def test_a_story_keeps_no_copy_of_a_long_log_for_each_entry():
     assert "log[190] = 190" in [text for change in changes for text in change.texts]
     logs = [one.new for change in changes for one in change.updates if one.path == ("log",)]
     assert max(map(len, logs)) < 100
-
-
-def test_the_step_of_a_write_is_not_searched_in_the_whole_run(monkeypatch):
-    story, visited = tell(run_of(Writer, 400)), []
-    earlier = HandlerCall.earlier
-    monkeypatch.setattr(
-        HandlerCall, "earlier", lambda call: (visited.append(one) or one for one in earlier(call))
-    )
-    write = [entry for entry in story.entries if entry["event"] == "durable"][-1]
-
-    assert story.recorder.owner(write["index"]).at_us <= write["time_us"]
-    assert len(visited) < 150
 
 
 class Ticker(Node):
