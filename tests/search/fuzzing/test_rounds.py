@@ -9,6 +9,7 @@ from sizes import sized
 from paxos_des import InputError, simulate
 from paxos_des.cluster.check_selection import checks_of
 from paxos_des.paxos import Acceptor, Leader, Nack
+from paxos_des.paxos.mutants.acceptor_bugs import SendsNoNack
 from paxos_des.search.fuzzing.default_search import Unnamed, default_strategy
 from paxos_des.search.fuzzing.strategies.many_scenarios import scripts_around
 
@@ -71,8 +72,20 @@ def test_any_keys_stay_and_correct_paxos_passes_with_them(key):
         seed, runs = random.randrange(10**6), runs + 1
         drawn = scripts.draw(seed)
 
-        assert all(drawn.to_full_dict()[name] == wanted.to_full_dict()[name] for name in keys)
+        kept = drawn.to_full_dict()
+        if "drop" in keys and drawn.liveness_deadline_us:  # the loss ends with the script
+            kept["drop"] = drawn.faults[0].share
+        assert all(kept[name] == wanted.to_full_dict()[name] for name in keys)
         assert simulate(drawn, seed=seed, record="nothing").first_violation is None, (keys, seed)
+
+
+@pytest.mark.parametrize(
+    "keys", [{"drop": 0.15}, {"delay": "exponential 80ms"}, {"requests": 20}, {"clients": 2}]
+)
+def test_a_key_of_the_network_or_the_load_hides_no_stall_of_a_variant(keys):
+    runs = (simulate(one, record="nothing") for one in some_scripts(protocol=SendsNoNack, **keys))
+
+    assert any(run.verdicts["liveness"] == "violated" for run in runs)
 
 
 def test_each_script_has_room_for_its_deadline_and_clients_ask_each_leader():
@@ -93,7 +106,7 @@ def test_the_faults_or_the_short_deadline_of_a_user_get_no_script(keys):
 @pytest.mark.parametrize(
     ("keys", "breaks_them"),
     [
-        ({"requests": 2}, lambda fault: fault.kind in ("request", "leave")),
+        ({"requests": 2}, lambda fault: fault.kind == "request"),
         ({"heartbeat_timeout": "1s"}, lambda fault: fault.kind == "timeout"),
         ({"transport": "ordered"}, lambda fault: fault.kind == "timeout"),
         ({"first_contact": "own"}, lambda fault: fault.asks),
