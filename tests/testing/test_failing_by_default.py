@@ -73,7 +73,7 @@ def never_holds(nodes):
 
 
 class MisspeltInvariants(Echo):
-    invariant = (never_holds,)
+    invariant = [never_holds]  # noqa: RUF012
 
 
 class NeverStartsProcess(Echo):
