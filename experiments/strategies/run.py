@@ -11,8 +11,7 @@ from experiments.detection.proofs import Proof
 from experiments.detection.report import Results, Row, table
 from experiments.detection.run import make_parser, run
 from paxos_des import Cluster
-from paxos_des.checks import CHECKS
-from paxos_des.checks.suite import Suite
+from paxos_des.checks.suite import CHECKS, PAXOS_CHECKS, Suite
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.paxos import MUTANTS
 from paxos_des.search.fuzzing.strategies import STRATEGIES
@@ -39,7 +38,7 @@ def check_table(results: Results) -> Iterator[str]:
             violated[mutant].update(checks)
             first.update(checks[:1])
     rows: list[Row] = []
-    for check in sorted(set(CHECKS).union(*violated.values())):
+    for check in sorted(set(PAXOS_CHECKS).union(*violated.values())):
         bugs = [mutant for mutant in violated if check in violated[mutant]]
         alone = ", ".join(mutant for mutant in bugs if violated[mutant] == {check})
         rows.append({"check": check, "bugs": len(bugs), "first": first[check], "alone in": alone})

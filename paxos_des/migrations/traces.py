@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from paxos_des.checks.suite import CHECKS
+from paxos_des.checks.suite import PAXOS_CHECKS
 from paxos_des.errors import TraceError
 from paxos_des.migrations import renames
 from paxos_des.migrations.first_failures import DAMAGE, stored_as
@@ -19,7 +19,7 @@ from paxos_des.scenario.parse import duration_us
 from paxos_des.sim.trace import TRACE_VERSION
 from paxos_des.support.files import short_path
 
-_CHECKS = tuple(name for name in CHECKS if name not in ("proposals", "no-exceptions"))
+_CHECKS = tuple(name for name in PAXOS_CHECKS if name not in ("proposals", "no-exceptions"))
 FIELDS = {"n": "index", "at_us": "time_us", "deed": "action", "chain": "history_hash"}
 EVENTS = {"adopt": "phase1-complete", "forget": "truncate", "note": "emit"}
 REASONS = {"drop": "loss", "cut": "partition", "miss": "down", "ignore": "stopped"}

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from paxos_des.checks.check import CheckContext
-from paxos_des.checks.suite import CHECKS
+from paxos_des.checks.suite import PAXOS_CHECKS
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.paxos.checks.suite import CheckSuite
@@ -47,7 +47,7 @@ class Story:
 
     @property
     def violated(self) -> set[str]:
-        return {name for name in CHECKS if self.suite.verdicts[name] == "violated"}
+        return {name for name in PAXOS_CHECKS if self.suite.verdicts[name] == "violated"}
 
     def message(self, check: str) -> str:
         """Return the message of a violated check."""

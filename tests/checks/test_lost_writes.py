@@ -11,6 +11,7 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import LostWriteWarning, Node, Scenario, simulate
+from paxos_des.checks import CHECKS
 from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.sweep import sweep
@@ -401,3 +402,10 @@ def test_a_write_that_only_an_earlier_release_saw_lost_needs_a_fix(edit, verdict
     code.write_text(MIXED.replace("1:  # the bug", edit))
 
     assert replay_failure(Failure.load(file, trust=True)).verdict == verdict
+
+
+def test_a_selection_from_all_built_in_checks_includes_it():
+    selected = [name for name in CHECKS if name != "liveness"]
+
+    assert simulate(scenario(), checks=selected).verdicts["lost-write"] == "violated"
+    assert simulate("duel", checks=selected).verdict == "ok"

@@ -8,7 +8,7 @@ from experiments.detection.proofs import Proof
 from experiments.detection.search import Result
 from experiments.strategies import run
 from experiments.strategies.schedules import make_schedule
-from paxos_des.checks.suite import CHECKS
+from paxos_des.checks.suite import PAXOS_CHECKS
 from paxos_des.cluster.run import simulate
 from paxos_des.paxos.mutants import MUTANTS
 
@@ -18,7 +18,7 @@ def test_all_checks_together_see_what_each_sees_alone() -> None:
         scenario = MUTANTS[name].scenario
         alone = {
             check
-            for check in CHECKS
+            for check in PAXOS_CHECKS
             if simulate(scenario, seed=1, record="nothing", checks=(check,)).verdict == "violated"
         }
         first_check = simulate(scenario, seed=1, record="nothing").violations[:1]

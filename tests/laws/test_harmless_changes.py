@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from sizes import in_parts, sized
 
 from paxos_des import simulate
-from paxos_des.checks.suite import CHECKS, LAWS
+from paxos_des.checks.suite import LAWS, PAXOS_CHECKS
 from paxos_des.paxos import Accept, Accepted, Acceptor, Ballot, Leader, Prepare, Promise, Vote
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.search.fuzzing.default_search import Unnamed, default_strategy
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.filterwarnings(
     "ignore::paxos_des.testing.UntestedWarning", "ignore:.*the preset is changed to fit your keys"
 )
 
-JUDGES = (*(name for name in CHECKS if name != "liveness"), *LAWS)
+JUDGES = (*(name for name in PAXOS_CHECKS if name != "liveness"), *LAWS)
 """A node that drops or refuses enough does stop the cluster."""
 
 

@@ -12,7 +12,7 @@ from shell import in_process
 from sizes import one_per_check, sized
 
 from paxos_des import Scenario, simulate
-from paxos_des.checks.suite import CHECKS
+from paxos_des.checks.suite import PAXOS_CHECKS
 from paxos_des.cluster.check_selection import known_checks
 from paxos_des.errors import ScenarioError
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
@@ -82,7 +82,7 @@ def scenarios() -> list[Scenario]:
 
 def assert_passes(scenario: Scenario, count: int) -> None:
     seeds = range(1 if scenario.requests >= 100 else count)
-    runs = [simulate(scenario, seed=seed, record="nothing", checks=CHECKS) for seed in seeds]
+    runs = [simulate(scenario, seed=seed, record="nothing", checks=PAXOS_CHECKS) for seed in seeds]
 
     assert not [run.violations for run in runs if run.verdict == "violated"], scenario.to_dict()
     assert sum(run.stats.chosen > 0 for run in runs) >= 0.9 * len(runs), scenario.to_dict()
@@ -129,7 +129,7 @@ def test_every_schedule_is_one_that_its_scenario_allows(
 def test_the_correct_protocol_passes_every_schedule(failures: dict[str, Failure]) -> None:
     for name, failure in failures.items():
         scenario = failure.scenario.replace(protocol=MULTI_PAXOS.name)
-        run = simulate(scenario, schedule=failure.schedule, record="nothing", checks=CHECKS)
+        run = simulate(scenario, schedule=failure.schedule, record="nothing", checks=PAXOS_CHECKS)
 
         assert not run.violations, name
 
@@ -156,10 +156,13 @@ def test_the_correct_protocol_passes_with_other_seeds() -> None:
 def test_each_check_sees_a_bug_that_no_other_check_sees(failures: dict[str, Failure]) -> None:
     # `proposals` sees at once what a leader does wrong; others, what comes of it.
     others = {"stable-history", "something-chosen", "no-exceptions", "proposals"}
-    assert set(CHECKS) - set(ONLY_SEEN_BY) == others
+    assert set(PAXOS_CHECKS) - set(ONLY_SEEN_BY) == others
     for check, name in ONLY_SEEN_BY.items():
         failure = failures[name]
-        for checks in ((check,), tuple(one for one in CHECKS if one not in (check, "proposals"))):
+        for checks in (
+            (check,),
+            tuple(one for one in PAXOS_CHECKS if one not in (check, "proposals")),
+        ):
             run = simulate(failure.scenario, schedule=failure.schedule, checks=checks)
 
             assert (run.verdict == "violated") == (checks == (check,)), (name, checks)
