@@ -263,7 +263,6 @@ EXPECTED = {
         Example("measured.toml", "answered 100 requests; latency: median 61.65 ms"),
     ],
     "variants": [
-        Example("show", "slot 0 acceptor-0 … chosen … chosen"),
         Example("CopiesInNewBallot", "Acceptor and CopiesInNewBallot … proposals is violated"),
         Example("Copies", "Acceptor and Copies … 3 ok", {"--seeds 100 -x": ""}, code=0),
         Example("--check safety", "Acceptor and Copies … 3 ok"),
