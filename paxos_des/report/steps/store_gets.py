@@ -53,7 +53,7 @@ class GetWatcher:
     def __init__(self, node: Node) -> None:
         self._node = node
         self._pending: dict[StoreGet, _PendingGet] = {}
-        self.leaking: set[object] = set()  # the stores that have lost an item
+        self._leaking: set[object] = set()  # the stores that have lost an item
 
     def after_step(self, number: int, processes: EnvProcesses) -> list[UnclaimedItem]:
         """Return the items that nobody claimed in the step that has just ended."""
@@ -62,20 +62,23 @@ class GetWatcher:
             if get.processed or (not get.triggered and get not in get.resource.get_queue):
                 del self._pending[get]
             if get.processed and not pending.was_awaited(get.resource):
-                text, is_lost = f"{self.describe(get)} {pending.origin}", not self._is_held(get)
+                text, is_lost = f"{self._describe(get)} {pending.origin}", not self._is_held(get)
                 unclaimed.append(UnclaimedItem(snapshot_of(get.value), text, is_lost))
                 if is_lost:
-                    self.leaking.add(get.resource)
+                    self._leaking.add(get.resource)
         self._note_pending(number, processes)
         return unclaimed
 
-    def describe(self, get: StoreGet) -> str:
+    def is_starved(self, event: Event) -> bool:
+        return isinstance(event, StoreGet) and event.resource in self._leaking
+
+    def _describe(self, get: StoreGet) -> str:
         names = (name for name, value in vars(self._node).items() if value is get.resource)
         return f"{next(names, type(get.resource).__name__)}.get()"
 
     def _note_pending(self, number: int, processes: EnvProcesses) -> None:
         for process, info in processes.alive.items():
-            for get in pending_gets(process.target):
+            for get in (it for it in open_parts(process.target) if isinstance(it, StoreGet)):
                 origin = f"at {waiting_line(info.steps)} (process {info.name})"
                 callbacks = process.target.callbacks
                 self._pending[get] = _PendingGet(origin, get.callbacks, process, callbacks)
@@ -104,12 +107,16 @@ class GetWatcher:
         return False
 
 
-def pending_gets(event: Event) -> Iterator[StoreGet]:
-    if isinstance(event, StoreGet) and not event.triggered:
-        yield event
-    elif isinstance(event, Condition):
+def open_parts(event: object) -> Iterator[Event]:
+    """Yield the events within a condition that have yet to happen, or else the event itself."""
+    # Reading `callbacks` as an attribute would start an unused `receive` or `sleep`.
+    if not isinstance(event, Event) or vars(event).get("callbacks", ()) is None:
+        return
+    if isinstance(event, Condition):
         for part in event._events:
-            yield from pending_gets(part)
+            yield from open_parts(part)
+    else:
+        yield event
 
 
 def waiting_line(steps: object) -> str:

@@ -111,11 +111,11 @@ class Reader:
 
     def check_waits(self, text):
         """A process that is said to lack a timeout is not woken again and again."""
-        for kinds, nodes in re.findall(r"waits for ([\w ]+) at \S+ \((on .*?)\)", text):
-            for node in re.findall(r"on (\S+)", nodes):
-                arrivals = [it for kind in kinds.split(" or ") for it in self.arrivals(node, kind)]
-                assert sum(self.end_us / 2 < at <= self.end_us for at, _ in arrivals) < 3, node
-                self.checked["wait"] += 1
+        rows = re.findall(r"(?m)^(\w+-\d+)\b.*\d [µm]?s +none +(\w+(?: or \w+)*)$", text)
+        for node, kinds in rows:
+            arrivals = [it for kind in kinds.split(" or ") for it in self.arrivals(node, kind)]
+            assert sum(self.end_us / 2 < at <= self.end_us for at, _ in arrivals) < 3, node
+            self.checked["wait"] += 1
 
     def check_requests(self, text):
         for count in re.findall(r"clients?, (\d+) requests?;", text):

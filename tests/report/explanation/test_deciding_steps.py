@@ -223,7 +223,7 @@ class WaitsForever(Node):
 def test_a_stall_shows_the_step_in_which_a_stuck_process_began_to_wait():
     text = summary_of(WaitsForever, nodes=1, requests=1, liveness_deadline="800ms")
 
-    assert "Without a timeout, run waits for int" in text
+    assert re.search(r"(?m)^node-0 +run +\S+ +10 ms +none +int$", text)
     assert "10 ms" in step_with("sends 'question'", text)
 
 

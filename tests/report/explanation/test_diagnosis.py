@@ -92,7 +92,7 @@ def test_an_item_that_an_abandoned_get_takes_is_traced_to_it(wait):
     opened = run.explain(step.call.number)
 
     assert all(f"jobs.get() {where}" in text for text in (step.texts[1], opened))
-    assert "serve waits for jobs.get()" in told.head[1]
+    assert ("serve", "jobs.get() (empty)") in [row[1::4] for row in told.waits]
     assert "jobs.items = [] (changed and restored in this step)" in opened
 
 

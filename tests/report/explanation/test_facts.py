@@ -203,9 +203,9 @@ def test_the_calls_of_a_check_are_no_steps():
     run = simulate(
         Scenario(protocol=Lazy, faults=faults, requests=0, liveness_deadline="1s", horizon="2s")
     )
-    (step,) = (one for one in assert_explained(run).moments if one.call)
+    step, *others = (one for one in assert_explained(run).moments if one.call)
 
-    assert step.time_us == 10_000
+    assert {one.time_us for one in (step, *others)} == {10_000}
     assert step.texts[0].endswith("(last progress)")
     assert step.texts[1] == "value: None → '1'"
 

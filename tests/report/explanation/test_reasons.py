@@ -157,8 +157,8 @@ def test_a_stall_shows_the_condition_because_of_which_a_timer_does_nothing():
     assert re.search(r"or not replies` is false: .*#207.*'acceptor-2'.*#212", steps[967])
     assert "replies['acceptor-2'] = " in steps[212]
     assert "requests.items[14] = " in steps[953]
-    assert not re.search(r"Heartbeat\(|Without a timeout|(?m:^At )", str(told))
-    assert len(told.lines()) <= 30
+    assert told.exchanges[0].startswith("leader-0 last sent Accept(")
+    assert len(told.lines()) <= 60
 
 
 def test_the_promises_are_those_that_the_leader_takes_from_its_inbox():

@@ -26,6 +26,10 @@ def run_of(protocol, seed=0, **keys):
     return simulate(Scenario(protocol=protocol, **usual | keys), seed=seed)
 
 
+def awaited(run):
+    return [(row[0], row[-1] or row[1]) for row in assert_explained(run).waits[1:]]
+
+
 class Stuck(Node):
     def on_start(self):
         self.start_process(self.serve())
@@ -35,35 +39,36 @@ class Stuck(Node):
         await self.collect()
 
     async def collect(self):
-        SINCE[self.name] = format_duration(round(self.now * 1e6))
+        SINCE[self.name] = round(self.now * 1e6)
         await self.receive(Ack)
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_it_says_who_waits_where_since_when_and_what_is_kept(seed):
-    text = str(
-        assert_explained(run_of(Stuck, seed, request_timeout="50ms", delay="uniform 1ms 4ms"))
-    )
+    SINCE.clear()
+    told = assert_explained(run_of(Stuck, seed, request_timeout="50ms", delay="uniform 1ms 4ms"))
 
     line = Stuck.collect.__code__.co_firstlineno + 2
-    assert f"serve waits for Ack at test_waiting.py:{line} (" in text
-    assert all(f"on {node} since {since}" in text for node, since in SINCE.items())
-    assert "queues it in the inbox\n" in text
+    since = f"≤ {format_duration(max(SINCE.values()))}"
+    row = "node-0 to 2", "serve.collect", f"test_waiting.py:{line}", since, "none", "Ack"
+    assert told.waits[1] == row
+    assert told.waits[2][1::4] == ("(inbox)", "(holds unreceived Request)")
+    assert "queues it in the inbox\n" in str(told)
 
 
 def test_a_wait_is_named_if_its_request_comes_long_after_the_start():
     faults = [{"at": "3s", "request": "client-0"}]
     run = run_of(Stuck, requests=0, request_timeout="50ms", faults=faults, horizon="5s")
 
-    assert "serve waits for Ack" in run.explain()
+    assert ("node-0 to 2", "Ack") in awaited(run)
 
 
 def test_a_node_that_is_down_waits_for_nothing():
     faults = [{"at": "400ms", "crash": "node-1"}]
-    text = run_of(Stuck, request_timeout="50ms", faults=faults, disks="on").explain()
+    waits = awaited(run_of(Stuck, request_timeout="50ms", faults=faults, disks="on"))
 
-    assert "on node-0 since" in text
-    assert "on node-1 since" not in text
+    assert ("node-0, 2", "Ack") in waits
+    assert [text for nodes, text in waits if "1" in nodes] == ["(down)"]
 
 
 class CountsAnyAnswer(Node):
@@ -186,9 +191,9 @@ class StuckInTurn(Node):
 
 
 def test_all_nodes_that_are_stuck_on_one_line_are_named():
-    text = run_of(StuckInTurn, request_timeout="50ms").explain()
+    (row,) = assert_explained(run_of(StuckInTurn, request_timeout="50ms")).waits[1:]
 
-    assert "(on node-0 since 10 ms, on node-1 since 20 ms, on node-2 since 30 ms)" in text
+    assert row[::3] == ("node-0 to 2", "≤ 30 ms")
 
 
 class NeedsBoth(Node):
@@ -206,9 +211,7 @@ class NeedsBoth(Node):
 
 @pytest.mark.parametrize(("nodes", "missing"), [(1, "Ask and Ack"), (2, "Ack")])
 def test_a_wait_for_several_messages_names_those_that_are_missing(nodes, missing):
-    text = run_of(NeedsBoth, nodes=nodes, request_timeout="2s").explain()
-
-    assert re.search(rf"collect waits for {missing} at \S+ \(on node-0 ", text)
+    assert ("node-0", missing) in awaited(run_of(NeedsBoth, nodes=nodes, request_timeout="2s"))
 
 
 def test_a_message_that_completes_part_of_a_condition_is_not_said_to_change_nothing():
@@ -226,6 +229,6 @@ class AlsoWaitsForTime(NeedsBoth):
 
 
 def test_a_timeout_that_cannot_end_a_wait_is_not_said_to_be_missing():
-    text = run_of(AlsoWaitsForTime, nodes=1, request_timeout="2s").explain()
+    ((_, text),) = awaited(run_of(AlsoWaitsForTime, nodes=1, request_timeout="2s"))
 
-    assert re.search(r"collect waits for Ack at \S+ where a timeout is joined with & ", text)
+    assert text.startswith("Ack (a timeout is joined with & ")

@@ -1,0 +1,107 @@
+"""The beginning of a stall's report: who waits for what, and the fate of their last messages."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from math import inf
+
+from paxos_des.names import NodeId, group_of, index_of
+from paxos_des.report.explanation.stall import REPEATS_MIN, Stall
+from paxos_des.report.explanation.step_words import StepWords
+from paxos_des.report.steps.waits import INBOX, Wait
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import SendEvent
+
+_ROWS_MAX, _MESSAGE_SIZE = 20, 140
+
+
+def wait_rows(stall: Stall) -> list[Sequence[str]]:
+    """Return the headings, and a row for each group of waits that differ only in their times."""
+    groups = defaultdict[tuple[object, ...], list[Wait]](list)
+    queuing = {call.node for call in stall.since if call.kept}
+    for wait in (it for it in stall.waits if it.process != INBOX or it.node in queuing):
+        is_soon = wait.timer_us - stall.end_us < stall.end_us - stall.middle_us
+        kind = wait.timer_us == inf, is_soon, _is_looping(wait, stall), stall.harmed.get(wait.node)
+        groups[group_of(wait.node), wait.process, wait.line, wait.awaits, kind].append(wait)
+    # What few nodes do is more telling. If there is no room, omit processes that have ended.
+    ranked = sorted(groups.values(), key=lambda it: (it[0].has_ended, len({w.node for w in it})))
+    shown = sorted(ranked[:_ROWS_MAX], key=lambda it: _names([wait.node for wait in it]))
+    rows = [_row(waits, stall) for waits in shown]
+    if ranked[_ROWS_MAX:]:
+        rows.append((f"… {len(ranked) - _ROWS_MAX:,} more", "", "", "", "", ""))
+    title = f"At {format_duration(stall.end_us)}"
+    return rows and [(title, "process", "line", "since", "timer", "waits for"), *rows]
+
+
+def _is_looping(wait: Wait, stall: Stall) -> bool:
+    return len(wait.arrivals) >= REPEATS_MIN and not stall.is_blocked(wait)
+
+
+def _row(waits: list[Wait], stall: Stall) -> Sequence[str]:
+    first, nodes = waits[0], [wait.node for wait in waits]
+    is_looping = _is_looping(first, stall)
+    since = _latest({it.arrivals[0 if is_looping else -1].at_us for it in waits if it.arrivals})
+    timer = "none" if first.steps else ""
+    if first.timer_us < inf:
+        timer = f"in {_latest({int(it.timer_us) - stall.end_us for it in waits})}"
+    count = f" ({len(nodes):,} in all)" if len(nodes) > len(set(nodes)) else ""
+    since += ", loops" if is_looping else ""
+    state = stall.harmed.get(first.node, "crash")
+    names = _names(nodes) if state == "crash" else f"{_names(nodes)} ({state})"
+    return names, first.process + count, first.line, since, timer, first.awaits
+
+
+def _latest(times_us: Collection[int]) -> str:
+    if not times_us:
+        return ""
+    return f"{'≤ ' if len(times_us) > 1 else ''}{format_duration(max(times_us))}"
+
+
+def _names(nodes: Sequence[NodeId]) -> str:
+    """Name several nodes, as in `acceptor-0, 2 to 14`."""
+    parts: list[str] = []
+    known = set(nodes)
+    for node in sorted(known, key=lambda name: (group_of(name), index_of(name))):
+        group, index = group_of(node), index_of(node)
+        if {f"{group}-{index - 1}", f"{group}-{index - 2}"} <= known:
+            parts[-1] = f" to {index}"
+        else:
+            is_known = any(group in part for part in parts)
+            parts.append(f", {index if is_known else node}")
+    return "".join(parts).removeprefix(", ")
+
+
+def table_lines(rows: Sequence[Sequence[str]]) -> list[str]:
+    columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
+    widths = [max(map(len, column)) for column in columns]
+    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in zip(*columns, strict=True)]
+
+
+def exchange_lines(stall: Stall, words: StepWords) -> Iterator[str]:
+    """Yield the last message of each blocked process, and what became of each copy."""
+    for call, asked in stall.questions.items():
+        kind = words.kind(asked[-1])
+        yield (
+            f"{call.node} last sent {words.message(asked[-1], _MESSAGE_SIZE)} in #{call.number}, "
+            f"at {format_duration(call.at_us)}:"
+        )
+        fates = defaultdict[str, list[NodeId]](list)
+        for sent in (one for one in asked if words.kind(one) == kind):
+            for node in sent.to:
+                fates[_fate(sent, node, words, has_response=True)].append(node)
+        yield from (f"  to {_names(nodes)}: {fate}" for fate, nodes in fates.items())
+
+
+def _fate(sent: SendEvent, node: NodeId, words: StepWords, *, has_response: bool = False) -> str:
+    receivers = words.story.origins.receivers(sent.index, node)
+    if not receivers:
+        return next(iter(words.losses(sent, node)), "still in flight")
+    if receivers[0].kept:
+        takers = [it for it in words.story.origins.of_node[node] if receivers[0] in it.taken]
+        if not takers:
+            return "arrives, and stays in the inbox"
+        receivers = takers
+    if not has_response:
+        return "arrives"
+    for response in (one for call in receivers for one in call.sent if sent.node in one.to):
+        return f"arrives; the response {words.kind(response)}: {_fate(response, sent.node, words)}"
+    return "arrives, and gets no response"

@@ -1,0 +1,220 @@
+"""The report of a stall: its table of waits, its last exchanges, and one round of its loops."""
+
+from contextlib import suppress
+from typing import NamedTuple
+
+import pytest
+import simpy
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.report.explanation.explain import explanation_of
+from paxos_des.report.explanation.watching import attention_for_summary
+from paxos_des.report.telling import tell
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*longer than the horizon")
+
+
+class Ask(NamedTuple):
+    number: int
+
+
+class Ack(NamedTuple):
+    number: int
+
+
+def run_of(protocol, **keys):
+    usual = {"nodes": 1, "requests": 1, "delay": "1ms", "liveness_deadline": "400ms"}
+    return simulate(Scenario(protocol=protocol, horizon="500ms", **usual | keys))
+
+
+def row_of(process, told):
+    (row,) = (row for row in told.waits if row[1] == process)
+    return dict(zip(("nodes", "process", "line", "since", "timer", "awaits"), row, strict=True))
+
+
+def waiting_for(make_event):
+    class Waits(Node):
+        def on_start(self):
+            self.env.process(self.work())
+
+        def on_request(self, request): ...
+
+        def work(self):
+            yield self.env.timeout(0.01)
+            yield make_event(self)
+
+        def hold(self, lock):
+            yield lock.request()
+
+        def watch(self, _event):
+            yield self.receive(Ack)
+
+    return Waits
+
+
+def attribute(node):
+    node.rounds = {1: node.env.event()}
+    return node.rounds[1]
+
+
+def shared(node):
+    node.env.process(node.watch(event := node.env.event()))
+    return event
+
+
+def leaked_lock(node):
+    node.lock = simpy.Resource(node.env)
+
+    def later():
+        yield node.env.process(node.hold(node.lock))
+        yield node.lock.request()
+
+    return node.env.process(later())
+
+
+def filtered(node):
+    node.jobs = simpy.FilterStore(node.env)
+    node.jobs.put(1)
+    return node.jobs.get(lambda job: job == 2)
+
+
+def full(node):
+    node.jobs = simpy.Store(node.env, capacity=1)
+    node.jobs.put(1)
+    return node.jobs.put(2)
+
+
+def credits_(node):
+    node.credits = simpy.Container(node.env, capacity=3, init=1)
+    return node.credits.get(2)
+
+
+EVENTS = {
+    "lost event": lambda node: node.env.event(),
+    "attribute": attribute,
+    "shared": shared,
+    "leaked lock": leaked_lock,
+    "filtered": filtered,
+    "full": full,
+    "container": credits_,
+    "long timeout": lambda node: node.receive(Ack, timeout=60.39),
+    "race": lambda node: node.receive(Ack) | node.env.timeout(1.39) | node.sleep(9),
+    "both": lambda node: (node.receive(Ack) | node.receive(Ask)) & node.env.timeout(1),
+}
+
+
+@pytest.mark.parametrize("name", EVENTS)
+def test_the_table_describes_each_kind_of_event(name, snapshot):
+    told = explanation_of(run_of(waiting_for(EVENTS[name])))
+
+    assert [(row[1], *row[3:]) for row in told.waits[1:]] == snapshot
+
+
+@pytest.mark.parametrize("name", EVENTS)
+def test_listing_the_waits_changes_no_run(name):
+    run = run_of(waiting_for(EVENTS[name]))
+    story = tell(run, attention=attention_for_summary(run))
+
+    assert story.recorder.waits
+    assert story.run.digest == tell(run).run.digest
+
+
+class BacksOff(Node):
+    def on_start(self):
+        self.set_timer("retry", 3600.4 if self.name == "node-0" else 0.45)
+
+    def on_request(self, request): ...
+
+    def on_timer(self, name): ...
+
+
+def test_a_handler_shows_its_timers_and_a_distant_one_has_its_own_row():
+    told = explanation_of(run_of(BacksOff, nodes=3))
+
+    assert [(row[0], row[4], row[5]) for row in told.waits[1:]] == [
+        ("node-0", "in 3,600 s", "timer retry"),
+        ("node-1, 2", "in 50 ms", "timer retry"),
+    ]
+
+
+class AsksOnce(Node):
+    """node-0 needs all responses. node-3 ignores the question, and node-4 never reads it."""
+
+    def run(self):
+        if self.name == "node-0":
+            yield self.sleep(0.01)
+            yield from self.ask()
+        while self.name != "node-4":
+            sender, ask = yield self.receive(Ask)
+            if self.name != "node-3":
+                self.send(sender, Ack(ask.number))
+        yield self.receive(Ack)
+
+    def ask(self):
+        self.send(self.peers, Ask(1))
+        for _ in self.peers:
+            yield self.receive(Ack)
+
+
+def test_each_copy_of_the_last_question_has_its_fate_and_many_nodes_share_a_line(snapshot):
+    links = ["node-0", "node-1"], ["node-2", "node-0"]
+    faults = [{"at": "5ms", "cut": link, "duration": "10ms"} for link in links]
+    told = explanation_of(run_of(AsksOnce, nodes=15, faults=faults))
+
+    assert told.exchanges == snapshot
+    assert row_of("run.ask", told)["since"] == "12 ms"
+    assert len(told.waits) <= 8
+
+
+class LeaksItsWindow(Node):
+    """Every process has a timer, and the heartbeats run the same lines as before the stall."""
+
+    def on_start(self):
+        self.in_flight = 0
+        self.env.process(self.beat())
+        if self.name == "node-0":
+            self.env.process(self.lead())
+
+    def on_request(self, request): ...
+
+    def on_message(self, sender, message):
+        if type(message) is Ask:
+            self.send(sender, Ack(message.number))
+
+    def beat(self):
+        while True:
+            yield self.env.timeout(0.02)
+            if self.name == "node-0":
+                self.send(self.peers, Ask(0))
+
+    def lead(self):
+        yield self.env.timeout(0.05)
+        self.learned(0, "x")
+        first = self.env.process(self.append())
+        yield self.env.timeout(0.005)
+        first.interrupt()
+        yield from self.append()
+
+    def append(self):
+        with suppress(simpy.Interrupt):
+            while self.in_flight >= 1:
+                yield self.env.timeout(0.03)
+            self.in_flight += 1
+            yield self.env.timeout(0.01)
+            self.in_flight -= 1
+
+
+def test_a_livelock_shows_one_round_of_each_loop_and_what_set_its_condition():
+    told = explanation_of(run_of(LeaksItsWindow, nodes=3))
+    loop, before = str(told).split("One round")[1].split("Before that")
+    asking, asked, answered = (
+        next(call for call in told.found.repeated if (call.kind, bool(call.sent)) == key)
+        for key in (("timer beat (timeout)", True), ("Ask", True), ("Ack", False))
+    )
+
+    assert row_of("lead.append", told)["since"] == "55 ms, loops"
+    assert (answered.source, asked.source) == (asked, asking)
+    assert loop.count("← node-0  Ask") == 1
+    assert "`self.in_flight >= 1` is true" in loop
+    assert "in_flight: 0 → 1" in before
+    assert row_of("append", told)["since"] == "55 ms"  # when it was interrupted
