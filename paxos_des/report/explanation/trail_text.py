@@ -42,7 +42,7 @@ class TrailWriter(StepWriter):
             updates += [one for one in call.updates if one.path[0] in trail.variables]
         return [
             *self._inbox(call, call.taken if call in trail.quorums else ()),
-            *self._conditions(call),
+            *self._quotes(call),
             *(self._held_vote(call) if call in trail.held else ()),
             *self._changes(call, updates),
             *self._outputs(call, sent),

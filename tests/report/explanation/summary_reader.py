@@ -215,6 +215,12 @@ class Reader:
             self.check_taken(step, effect, steps)
         if re.search(r"was the message|: the message →", effect):
             assert "also received in" in step.heading, step
+        self.check_quote(step, effect, steps)
+
+    def check_quote(self, step, effect, steps):
+        if found := re.match(rf"`([^`…]*)`(?! is ).*{_PLACE}", effect):
+            assert found[1].split()[0] in self.source[int(found[2]) - 1], step
+            self.checked["statement"] += 1
         if found := re.match(rf"`(.*)` is (true|false): (.*){_PLACE}", effect):
             self.check_operands(step, steps, found[1], found[3])
             if not found[1].startswith("case "):
@@ -278,10 +284,8 @@ class Reader:
         for number in map(int, re.findall(r"changed (?:in|before) #(\d+)", values)):
             assert number <= step.number, step
             assert all(it.node == step.node for it in steps if it.number == number), step
-        for name, number in re.findall(r"(\w+) = [^;]* \(set on line (\d+)", values):
-            assert re.search(rf"\b{name}\b.*=", self.source[int(number) - 1]), step
         for operand in sorted(values.split("; "), key=lambda one: -one.find(" = ")):
-            name, _, value = re.sub(r" \((set on|last ch|changed).*", "", operand).partition(" = ")
+            name, _, value = re.sub(r" \((from |last ch|changed).*", "", operand).partition(" = ")
             test = re.sub(rf"(?<![\w.]){re.escape(name)}(?![\w.])", lambda _, it=value: it, test)
         try:
             result = eval(test, {"__builtins__": {"len": len}})  # noqa: S307 - our own protocol

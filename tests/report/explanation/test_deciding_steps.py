@@ -350,8 +350,8 @@ class PicksAnItem(Node):
 def test_a_variable_is_not_traced_to_an_attribute_that_merely_equals_it():
     text = summary_of(PicksAnItem, nodes=1)
 
-    assert "length = 1 (set on line" in text
-    assert "from self.index" not in text
+    assert "`length = sorted([1, 1, 5])[self.index]` gives 1: self.index = 1" in text
+    assert "`length` is true: length = 1  (" in text
 
 
 class DropsLateAnswers(Node):
