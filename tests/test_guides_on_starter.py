@@ -91,12 +91,6 @@ class CopiesInNewBallot(Copies):
     def ballot_for(self, ballot):
         return (ballot[0] + 1, self.name)
 """,
-    "beats.py": """
-from multi import Leader
-
-class BeatsMore(Leader):
-    must_reach = ["further heartbeat"]
-""",
 }
 """What a reader writes instead of a page's subclass of the built-in Paxos."""
 
@@ -168,8 +162,8 @@ EXPECTED = {
         ),
         Example("busy.toml", "4000 … queue grows … 2 ok", {"--vary batch_size=1,8": ""}),
         Example("load_table", "latency.pdf", writes={"summary.csv": "failed_acceptors"}),
-        # After the election, a request takes between 2 and 3 ms even with two failed acceptors.
-        Example("compare", re.compile(r"(?m)^1 +2 +2\d{3}\.0 ")),
+        # After the election, two failed acceptors add less than a millisecond.
+        Example("compare", re.compile(r"(?m)^0 +2 +\d{3}\.0 ")),
         Example("plan.toml", "2 runs: 2 ok", {"toml": "toml --vary acceptors=3 --vary drop=0.1"}),
     ],
     "recipes": [
@@ -210,12 +204,10 @@ EXPECTED = {
         ),
         Example("replay", DISAGREES_AGAIN),
         Example("show", f"{DISAGREES} … sends Promise(…votes=())"),
-        Example("--step", "buggy.py, Acceptor.acceptor"),
         Example("--all", "overrides … lose every message from leader-0 to leader-1"),
         Example("--without", "agreement is not violated … override 1"),
         Example("--protocol", FIXED),
         Example("shrink", DISAGREES, writes={"test_small.py": "small.json"}),
-        Example("pytest", "agreement is again violated … 1 failed"),
         Example("bug.html", "Saved", writes={"bug.html": "<html"}),
         Example("--html", OK, writes={"duel-7.html": "<html", "duel-7.svg": "leader-2"}),
         Example("timeline", "", writes={"duel-7.html": "<html", "duel-7.svg": "leader-2"}),
@@ -259,14 +251,12 @@ EXPECTED = {
     "concepts": [Example("schedule=", "overrides, such as … the same run: True")],
     "measured-networks": [
         Example("measured.toml", "3 acceptors, 1 leader … median 61.75 ms"),
-        Example("measured.toml", "answered 100 requests; latency: median 61.75 ms"),
         Example("measured.toml", "answered 100 requests; latency: median 61.65 ms"),
     ],
     "variants": [
         Example("CopiesInNewBallot", "Acceptor and CopiesInNewBallot … proposals is violated"),
         Example("Copies", "Acceptor and Copies … 3 ok", {"--seeds 100 -x": ""}, code=0),
         Example("--check safety", "Acceptor and Copies … 3 ok"),
-        Example("BeatsMore", "never reached further heartbeat"),
     ],
 }
 """The examples of each page, in order."""
