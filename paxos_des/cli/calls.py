@@ -14,6 +14,7 @@ from paxos_des.cli.options import STANDARD_OUTPUT
 from paxos_des.cli.verbosity import is_verbose, verbosity
 from paxos_des.errors import InputError, describe_input, mismatch, printable
 from paxos_des.support.diagnostics import Policy, current_reporter
+from paxos_des.support.garbage import importing
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 _PRINTABLE = ("trace", "html", "svg", "csv")
@@ -32,7 +33,8 @@ def takes_scenario(command: str, params: dict[str, Any]) -> bool:
 def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     """Import the plugins and a command, and call it; with a name, for this scenario or file."""
     began_s = time.monotonic()
-    from paxos_des.cli.outputs import checked_files  # noqa: PLC0415 - `--help` does without
+    with importing():
+        from paxos_des.cli.outputs import checked_files  # noqa: PLC0415 - `--help` does without
 
     ignore, error, strict = (params.pop(key, ()) for key in ("ignore", "error", "strict"))
     reporter = current_reporter()
@@ -41,8 +43,9 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     if name is not None:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}
     with _output_of(params), verbosity(verbose=params.pop("verbose", False)):
-        _name_protocol(command, params)
-        function = getattr(import_module(f"{__package__}.{command}"), command)
+        with importing():
+            _name_protocol(command, params)
+            function = getattr(import_module(f"{__package__}.{command}"), command)
         if command in _IN_REAL_TIME and params["max_seconds"] is not None:
             left_s = params["max_seconds"] - (time.monotonic() - began_s)
             params["max_seconds"] = max(left_s, sys.float_info.min)

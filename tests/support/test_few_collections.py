@@ -11,7 +11,7 @@ from paxos_des import Node, Scenario
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.search import fuzz, shrink
 from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
-from paxos_des.support.garbage import YOUNG_OBJECTS, few_collections
+from paxos_des.support.garbage import YOUNG_OBJECTS, few_collections, importing
 
 
 class Helper:
@@ -33,6 +33,26 @@ def test_cycles_are_still_collected_and_the_threshold_is_restored():
         gc.set_threshold(*before)
 
     assert 20 < most < 200
+
+
+def test_imports_start_no_collection_and_their_garbage_is_still_found_later():
+    alive = WeakSet()
+    with importing():
+        alive.update(Helper() for _ in range(400))
+        assert len(alive) == 400
+    gc.collect()
+
+    assert not alive
+
+
+def test_imports_leave_frozen_objects_frozen():
+    gc.freeze()
+    try:
+        with importing():
+            pass
+        assert gc.get_freeze_count()
+    finally:
+        gc.unfreeze()
 
 
 @pytest.fixture
