@@ -6,7 +6,7 @@ history also explains the real one, so a wrong or misread log can only waste a s
 """
 
 from collections import defaultdict
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Collection, Container, Iterator, Sequence
 from itertools import accumulate, pairwise
 
 from msgspec.structs import replace
@@ -20,12 +20,12 @@ from paxos_des.sim.events import LearnEvent
 class LogOrder:
     """Remembers where each request was first learned."""
 
-    def __init__(self, open_requests: Container[CommandId]) -> None:
+    def __init__(self, open_requests: Collection[CommandId]) -> None:
         self._open = open_requests
         self._learned: dict[CommandId, LearnEvent] = {}
 
     def on_learn(self, entry: LearnEvent) -> None:
-        if isinstance(entry.value, dict | list):
+        if self._open:
             for request in possible_requests(entry.value):
                 if request in self._open:
                     self._learned.setdefault(request, entry)
@@ -90,7 +90,7 @@ def possible_requests(value: object) -> Iterator[CommandId]:
     unread = [value]
     while unread:
         whole = unread.pop()
-        if isinstance(whole, dict | list):
+        if isinstance(whole, (dict, list)):
             parts = list(whole.values()) if isinstance(whole, dict) else whole
             for client, number in pairwise(parts):
                 if type(client) is str and type(number) is int:

@@ -1,6 +1,7 @@
 """The *steps* of a run: what a node has handled, and a message that it sends because of that."""
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
 import msgspec
 
@@ -40,15 +41,14 @@ def _watch(machine: Machine, on_step: Callable[[SendStep], object]) -> None:
     # A message that waits for the disk leaves when the node may have handled others.
     send, output = machine.transmit, machine.outbox or _NoOutbox()
 
-    def on_input(item: object) -> None:
-        if type(item) is SendEvent or type(item) is DuplicateEvent:
-            output.cause = item.message
-        else:
-            output.cause = item if type(item) is Timer else None
-
     def transmit(source: NodeId, targets: tuple[NodeId, ...], message: object) -> None:
-        on_step(SendStep(source, output.cause, targets, message, machine.is_sending_early))
+        cause = output.cause
+        if type(cause) is SendEvent or type(cause) is DuplicateEvent:
+            cause = cause.message
+        elif type(cause) is not Timer:
+            cause = None
+        on_step(SendStep(source, cause, targets, message, machine.is_sending_early))
         send(source, targets, message)
 
-    machine.watch_inputs(on_input)
+    machine.watch_inputs(partial(setattr, output, "cause"))
     machine.transmit = transmit
