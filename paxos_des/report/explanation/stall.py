@@ -18,6 +18,7 @@ from paxos_des.report.steps.handler_calls import OTHER, RESTART, START, HandlerC
 from paxos_des.report.steps.waits import Wait
 from paxos_des.report.story.story import Story
 from paxos_des.sim.events import OUTSIDE_CORE, SendEvent
+from paxos_des.sim.node_env.timeouts import TIMER_SUFFIX
 
 REPEATS_MIN, _RARE = 3, 0.1
 _ROUND_MAX, _WAITING_MAX, _SETTERS_MAX = 10, 2, 3
@@ -64,8 +65,8 @@ class Stall:
         return bool(wait.steps) and wait.steps[-1].at_us <= self.middle_us
 
     def _one_round(self, groups: list[list[HandlerCall]]) -> list[HandlerCall]:
-        """Return the steps of the loops. If there are too many, prefer loops that run lines which
-        the healthy run did not, that carry a waiting request, or that lose a message.
+        """Return the steps of the loops. If there are too many, prefer recent ones that run lines
+        which the healthy run did not, that carry a waiting request, or that lose a message.
         """
         lasts = ([call for call in it if call.is_watched][-_ROUNDS_TRIED:] for it in groups)
         starts = [max(reversed(it), key=lambda call: len(self._loop(call))) for it in lasts]
@@ -78,7 +79,13 @@ class Stall:
         def interest(loop: list[HandlerCall]) -> int:
             is_new = any(_path_of(step) not in self._routine for step in loop)
             has_subject = any(self._subject.is_in(step.message) for step in loop)
-            return 2 * is_new + has_subject + any(map(self._loses, loop)) + (len(loop) > 1)
+            is_recent = loop[0].at_us > self.middle_us
+            return (
+                2 * (is_new + is_recent)
+                + has_subject
+                + any(map(self._loses, loop))
+                + (len(loop) > 1)
+            )
 
         chosen: list[HandlerCall] = []
         for loop in sorted(loops, key=interest, reverse=True):
@@ -190,7 +197,7 @@ def _setters_of_tests(call: HandlerCall, changing: Sequence[HandlerCall]) -> Ite
 
 def _path_of(call: HandlerCall) -> object:
     """Return what a step has in common with those that do the same, on any node of its group."""
-    return group_of(call.node), call.kind, call.statements or call.shape
+    return group_of(call.node), call.envelope and call.kind, call.statements or call.shape
 
 
 def _distinct(calls: Iterable[HandlerCall]) -> list[HandlerCall]:
@@ -231,7 +238,8 @@ def _repeated_groups(calls: Sequence[HandlerCall]) -> list[list[HandlerCall]]:
     """
     groups = defaultdict[tuple[Any, ...], list[HandlerCall]](list)
     for call in calls:
-        if not call.is_of_client and call.kind != OTHER:  # such as the end of a pause
+        is_abandoned = call.kind.endswith(TIMER_SUFFIX) and not (call.resumed or call.outputs)
+        if not (call.is_of_client or is_abandoned or call.kind == OTHER):  # as when a pause ends
             outputs = frozenset(type(getattr(one, "message", one)) for one in call.outputs)
             to = frozenset(node for sent in call.sent for node in sent.to)
             groups[call.node, call.kind, call.sender, bool(call.kept), outputs, to].append(call)

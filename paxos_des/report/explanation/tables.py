@@ -39,7 +39,7 @@ def tables_of(story: Story, values: SlotValues) -> Iterator[list[str]]:
     threads = [
         f"At {time}, {node}'s {one}" for node in nodes for one in story.threads.get(node, ())
     ]
-    for texts in (stalls, threads):
+    for texts in (stalls, [] if story.recorder.waits else threads):  # the table of waits has them
         yield _paragraphs(texts)
 
 

@@ -22,14 +22,18 @@ def wait_rows(stall: Stall) -> list[Sequence[str]]:
         is_soon = wait.timer_us - stall.end_us < stall.end_us - stall.middle_us
         kind = wait.timer_us == inf, is_soon, _is_looping(wait, stall), stall.harmed.get(wait.node)
         groups[group_of(wait.node), wait.process, wait.line, wait.awaits, kind].append(wait)
-    # What few nodes do is more telling. If there is no room, omit processes that have ended.
-    ranked = sorted(groups.values(), key=lambda it: (it[0].has_ended, len({w.node for w in it})))
+    ranked = sorted(groups.values(), key=_rank)
     shown = sorted(ranked[:_ROWS_MAX], key=lambda it: _names([wait.node for wait in it]))
     rows = [_row(waits, stall) for waits in shown]
     if ranked[_ROWS_MAX:]:
         rows.append((f"… {len(ranked) - _ROWS_MAX:,} more", "", "", "", "", ""))
     title = f"At {format_duration(stall.end_us)}"
     return rows and [(title, "process", "line", "since", "timer", "waits for"), *rows]
+
+
+def _rank(waits: list[Wait]) -> tuple[int, ...]:
+    """Put processes before timers and those that have ended, and then what few nodes do."""
+    return waits[0].has_ended, not waits[0].line, len({wait.node for wait in waits})
 
 
 def _is_looping(wait: Wait, stall: Stall) -> bool:

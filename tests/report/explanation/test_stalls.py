@@ -1,6 +1,7 @@
 """The report of a stall: its table of waits, its last exchanges, and one round of its loops."""
 
 from contextlib import suppress
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
@@ -218,3 +219,38 @@ def test_a_livelock_shows_one_round_of_each_loop_and_what_set_its_condition():
     assert "`self.in_flight >= 1` is true" in loop
     assert "in_flight: 0 → 1" in before
     assert row_of("append", told)["since"] == "55 ms"  # when it was interrupted
+    assert "process append ends" in before
+
+
+class StartsOver(Node):
+    def on_start(self):
+        self.env.process(self.restart())
+
+    def on_request(self, request): ...
+
+    def restart(self):
+        while True:
+            attempt = self.env.process(self.attempt())
+            yield self.env.timeout(0.01)
+            attempt.interrupt()
+
+    def attempt(self):
+        with suppress(simpy.Interrupt):
+            yield self.receive(Ack) | self.env.timeout(0.095)
+
+
+def test_the_timeouts_of_interrupted_processes_are_neither_waits_nor_loops():
+    told = explanation_of(run_of(StartsOver))
+
+    assert [row[1] for row in told.waits[1:]] == ["restart", "attempt"]
+    assert [call.kind for call in told.found.repeated] == ["timer restart (timeout)"]
+
+
+def test_a_stall_of_a_program_lists_its_threads(monkeypatch):
+    guests = Path(__file__).parents[2] / "hosting" / "guests"
+    monkeypatch.syspath_prepend(guests)
+    faults = [{"at": "0ms", "lose": ["node-0", "client-0"], "share": 0.999}]
+    told = explanation_of(run_of(f"{guests / 'desk_adapter.py'}:Numbers", faults=faults))
+    row = row_of("thread _work", told)
+
+    assert (row["line"], row["awaits"]) == ("threaded_desk.py:25", "waits for a queue")
