@@ -81,13 +81,14 @@ def _failing_run(mutant: Mutant) -> Run:
 def gallery() -> str:
     """Return the table of all built-in bugs."""
     rows = []
-    for group in (*GROUPS[1:], GROUPS[0]):  # the program of 2009 has many bugs: last
+    for group in GROUPS[1:]:
         mutants = [one for one in MUTANTS.values() if one.group == group]
         if mutants:
             header = "| bug | what is wrong | first violated check |\n|---|---|---|"
             rows.append(f"\n## {group[:1].upper()}{group[1:]}\n\n{header}")
         rows += (_row(mutant, _failing_run(mutant)) for mutant in mutants)
-    return "\n".join((_INTRODUCTION, *rows))
+    of_2009 = ", ".join(f"**{one.name}**" for one in MUTANTS.values() if one.group == GROUPS[0])
+    return "\n".join((_INTRODUCTION, *rows, _OF_2009, f"{of_2009}."))
 
 
 _INTRODUCTION = """# Bug gallery
@@ -96,8 +97,13 @@ Each [built-in bug](variants.md#built-in-bugs) comes with a saved counterexample
 `paxos-des show NAME --html bug.html` writes an [HTML report](replaying.md) that explains it step by
 step. On the website built by `make docs`, each name links to its report.
 
-Start with **accept-below-promise**, **ignores-accepted-values** and **volatile-vote**.
-`paxos-2009` is the 2009 program from which this project grew."""
+Start with **accept-below-promise**, **ignores-accepted-values** and **volatile-vote**."""
+_OF_2009 = """
+## The 2009 program
+
+These reproduce the bugs of the [2009 program](concepts.md#glossary), together or one at a time.
+Most repeat a mistake above; `paxos-des mutants NAME` explains each:
+"""
 
 
 def _row(mutant: Mutant, run: Run) -> str:

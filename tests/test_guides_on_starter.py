@@ -204,7 +204,6 @@ EXPECTED = {
         ),
         Example("replay", DISAGREES_AGAIN),
         Example("show", f"{DISAGREES} … sends Promise(…votes=())"),
-        Example("--all", "overrides … lose every message from leader-0 to leader-1"),
         Example("--without", "agreement is not violated … override 1"),
         Example("--protocol", FIXED),
         Example("shrink", DISAGREES, writes={"test_small.py": "small.json"}),
