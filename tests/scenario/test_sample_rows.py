@@ -1,11 +1,13 @@
 """Row numbers, comments, summaries, failed probes and hosts in a table of measured times."""
 
 import re
+from contextlib import suppress
 
 import pytest
 
 from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
+from paxos_des.sim.delays import Quantiles
 
 pytestmark = [pytest.mark.smoke, pytest.mark.filterwarnings("error")]
 RTTS_MS = [32, 30, 41, 36, 28, 50, 34, 44, 38]
@@ -53,6 +55,42 @@ def test_consecutive_numbers_leave_a_histogram_a_histogram(read, text):
 
 
 @pytest.mark.parametrize(
+    "counts", [[1, 2, 3, 4, 5, 2, 1, 1], [1, 2, 3, 4, 5, 6, 7, 1], [1, 2, 3, 4, 5, 6, 40, 90]]
+)
+def test_counts_that_begin_like_row_numbers_are_never_dropped(read, counts):
+    rows = "".join(f"{count} {time}\n" for time, count in enumerate(counts, 10))
+
+    with suppress(ScenarioError):
+        assert len(read(f"count rtt_ms\n{rows}")) == sum(counts)
+    with pytest.raises(ScenarioError, match="`weights`"):
+        read(f"n rtt_ms\n{rows}")
+
+
+@pytest.mark.parametrize(
+    "report",
+    [
+        (
+            "Running 30s test\n    Latency   635.91us    0.89ms  12.92ms   93.69%\n"
+            "  Latency Distribution\n     50%  250.00us\n     90%  700.00us\n     99%    5.80ms\n"
+            "  2246 requests in 30.00s, 17.76GB read\nRequests/sec: 74.53\n"
+        ),
+        (
+            "Summary:\n  Requests/sec:\t74.53\n\nLatency distribution:\n  50% in 0.00025 secs\n"
+            "  90% in 0.0007 secs\n  99% in 0.0058 secs\n\nStatus code distribution:\n"
+        ),
+    ],
+    ids=["wrk", "hey"],
+)
+def test_the_report_of_a_load_generator_gives_percentiles_of_round_trips(tmp_path, report):
+    (file := tmp_path / "report.txt").write_text(report, encoding="utf-8")
+
+    with pytest.warns(UserWarning, match="from 50 to 99"):
+        delay = Scenario(delay={"kind": "samples", "file": str(file)}).delay
+
+    assert delay == Quantiles(((0, 125), (0.5, 125), (0.9, 350), (0.99, 2_900), (1, 2_900)))
+
+
+@pytest.mark.parametrize(
     "text",
     [
         log("# seq,rtt_ms"),
@@ -71,6 +109,7 @@ def test_consecutive_numbers_leave_a_histogram_a_histogram(read, text):
         log("seq,lost,rtt_ms", "{0},{0},{1}"),
         log("seq,direction,rtt_ms", "{0},up,{1}").replace("3,up", "3,down"),
         log("seq,source,rtt_ms", "{0},192.0.2.7:400{0},{1}"),
+        log("seq,url,rtt_ms", "{0},https://db.example/keys/{0},{1}"),
         log("#  seq  rtt_ms", "   {0}  {1}"),
         log(" n | rtt_ms\n---+-------", " {0} | {1}") + "(9 rows)\n",
         log("trial,size,rtt_ms", "{0},{1}0,{1}"),
@@ -139,6 +178,7 @@ def test_the_sum_below_a_list_is_refused(read):
         ("status", "ok", "timeout,1000"),
         ("Status", "Success", "TimedOut,0"),
         ("success", "True", "False,-1"),
+        ("success", "1", "0,0"),
         ("lost", "no", "yes,1000"),
         ("result", "pong", "timeout after 1s,1000"),
         ("error", "", "connection refused,3"),

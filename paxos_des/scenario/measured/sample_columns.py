@@ -93,6 +93,7 @@ class SampleColumn:
         steps = [high - low for low, high in pairwise(self.integers)]
         is_rising = {*steps} <= ({1} if self.at else {1, 2, 3})
         is_steady = steps.count(1) > max(0 if is_rising else 3, len(steps) / 2)
+        is_steady = is_steady and _only_skips_or_restarts(self.integers)
         is_complete = is_long and {*self.integers} == {*range(1, len(steps) + 2)}
         kinds = (None, "unclear", "count" if is_long and not self.at else None)
         return (is_steady or (is_complete and {*steps} != {-1})) and kind_of(self.heading) in kinds
@@ -110,6 +111,13 @@ class SampleColumn:
             return "percentile"
         is_text = (cell[:1].isalpha() and not named_share(cell) for cell in self.cells)
         return None if self.counts_rows or all(is_text) else kind
+
+
+def _only_skips_or_restarts(numbers: list[int]) -> bool:
+    """Whether numbers lack a histogram's peak, fall or ties: 1, 2, 3, 4, 5, 2, 1 are counts."""
+    restarts = [at for at in range(1, len(numbers)) if numbers[at] <= numbers[at - 1]]
+    are_restarts = all(numbers[at : at + 2] == numbers[:2] for at in restarts)
+    return are_restarts and max(numbers) - min(numbers) < 2 * len(numbers)
 
 
 def time_columns(

@@ -1,4 +1,4 @@
-"""Reads a file of measured times: finds its format, and reads those of `ping` and `fping`."""
+"""Reads a file of measured times: finds its format, and reads `ping`, `fping` and `wrk`."""
 
 import re
 from collections import Counter
@@ -69,6 +69,8 @@ _BUCKET_OR_STATISTIC = re.compile(
 _NO_REPLY = "single times, or a table with the header 'upper_ms,count' or 'percentile,delay_ms'"
 _ROW = re.compile(r'(?:^|[,;|\t])[ "]*+\d{1,9}(?:\.\d++)?[ "]*+(?:[mun]?s)?\s*+$')
 """A line of a list or a table, which `ping` does not print."""
+_DISTRIBUTION = re.compile(r"(?im)^ *Latency Distribution:? *\n((?: *[\d.]+%.*(?:\n|\Z))++)")
+"""The percentiles in a report of `wrk --latency` or `hey`."""
 
 _SEQUENCE_NUMBER = re.compile(r"(?:seq=|: \[)(\d{1,9})")
 _LOSS_IN_SUMMARY = re.compile(r"[ (](\d{1,3}(?:[.,]\d{1,9})?) ?%(?!\w)")
@@ -93,6 +95,8 @@ def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
         if keys.measured == "round-trip":
             parse.reject("measured", keys.measured, "'one-way' for a report of fio")
         return quantiles
+    if not (keys.column or keys.weights):
+        text = _percentiles_in_report(text) or text
     of_disk = disk_times(text, path.name, where)
     may_be_ping = not keys.column or _REPLY.match(text, max(text.find("ttl="), 0))
     times = of_disk or _of_fping(text, where) or (may_be_ping and _of_ping(text, where))
@@ -106,6 +110,13 @@ def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
     if is_ping:
         report_lost_pings(_lost_share(text, sum(count for _, count in times)), ways, where)
     return delay_of_counts([(time_us / ways, count) for time_us, count in times], where)
+
+
+def _percentiles_in_report(text: str) -> str:
+    """Return a load generator's percentiles as a table. Its requests are round trips."""
+    rows = re.sub("% +(in )?", "%;", "".join(_DISTRIBUTION.findall(text)))
+    heading = "round trip" if "Requests/sec:" in text else "latency"
+    return rows and f"percentile;{heading}\n{rows}"
 
 
 def _lost_share(text: str, replies: int) -> float:

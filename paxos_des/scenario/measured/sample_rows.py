@@ -19,7 +19,7 @@ _ADDRESS = re.compile(
 _STATUS = re.compile(r"\b(status|outcome|success|ok|reachable)( code)?$")
 _FAILURE = r"timed?.?out|lost|dropped|fail(ed|ure)?|error|no (reply|answer|response)|unreachable"
 _FAILED = re.compile(
-    rf".*=(request )?({_FAILURE})\.?|(is )?(({_FAILURE})=(true|yes)|(success|ok)=(false|no))"
+    rf".*=(request )?({_FAILURE})\.?|(is )?(({_FAILURE})=(true|yes)|(success|ok)=(false|no|0))"
     rf"|.*(stat(us|e)|result|message).*=(.*(?<!no )({_FAILURE}).*|down|408|504)"
     r"|error=(?!(n[oau]\w*|n/a|no error|false|ok)$)[a-z].*"
 )
@@ -37,8 +37,8 @@ def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
         is_host = _HOST.fullmatch(column.words) and (column.integers or not column.has_numbers)
         is_place = _PLACE.fullmatch(column.words) and len(counts) < len(column.cells)
         if is_host or is_place or all(map(_ADDRESS.match, filter(None, counts))):
-            hosts = {re.sub(r"^([^:]+):\d+$", r"\1", fold_name(cell)) for cell in counts if cell}
-            require_one_host({host.rstrip(".") for host in hosts}, table.where)
+            hosts = {_host_in(fold_name(cell)) for cell in counts if cell}
+            require_one_host(hosts, table.where)
         failed = {cell for cell in counts if _FAILED.fullmatch(f"{column.words}={cell}")}
         is_flag = counts.keys() == {"0", "1"} and re.fullmatch(_FAILURE, column.words)
         if is_flag or _STATUS.search(column.words) or 2 * counts["ok"] >= len(column.cells):
@@ -49,6 +49,12 @@ def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
         if failed:
             lines |= {row.line for row in table.body if row.at(column.at).lower() in failed}
     return lines
+
+
+def _host_in(address: str) -> str:
+    """Return an address without its port, and without the scheme and the path of a URL."""
+    address = re.sub(r"^\w+://([^/?#]+).*", r"\1", address)
+    return re.sub(r"^([^:]+):\d+$", r"\1", address).rstrip(".")
 
 
 def require_one_host(hosts: set[str], where: str) -> None:
