@@ -20,6 +20,9 @@ BODIES = {
     "asks": "def on_request(self, request): self.reply(request, self.send('worker-0', 1))",
     "learns": "def on_message(self, sender, message): self.learned(0, 1)",
     "checks": "invariants = [lambda nodes: None]",
+    "greets": "def on_start(self): self.send(self.peers, 'hello')",
+    "awaits": "def on_request(self, request): self.reply(request, self.last == 'hello')",
+    "notes": "def on_request(self, request): self.monitor = self.reply(request)",
     "fails": "def on_start(self): assert len(self.nodes) == 3",
 }
 NUMBERS = count()
@@ -147,6 +150,7 @@ def test_a_helper_role_that_is_passed_from_a_script_never_runs_alone():
         ("Boss asks, Worker helps, Mine(Boss) asks", "Mine", "boss=Mine worker=Worker"),
         ("Raft serves, Monitor helps", "Raft", "node=Raft"),
         ("Raft serves, Zab serves", "Zab", "node=Zab"),
+        ("Raft serves, Gossip greets", "Gossip", "node=Gossip"),
     ],
 )
 def test_a_role_that_is_named_alone_joins_the_others(classes, name, expected, prefix):
@@ -156,10 +160,18 @@ def test_a_role_that_is_named_alone_joins_the_others(classes, name, expected, pr
     assert classes_of(Scenario(protocol=getattr(import_module(Path(file).stem), name))) == expected
 
 
-def test_a_named_helper_without_an_address_is_refused():
-    file = write("Boss serves, Worker helps")
+@pytest.mark.parametrize("classes", ["Boss serves, Worker helps", "Boss awaits, Worker greets"])
+def test_a_named_helper_without_an_address_is_refused(classes):
+    file = write(classes)
 
     assert_refuses(f"boss={file}:Boss,worker={file}:Worker", in_process("run", f"{file}:Worker"))
+
+
+@pytest.mark.parametrize(("file", "body"), [("zab.py", "serves"), ("watched.py", "notes")])
+def test_the_name_of_a_file_or_an_attribute_is_no_address(file, body):
+    Path(write(f"Zab {body}, Monitor helps")).rename(file)
+
+    assert classes_of(Scenario(protocol=f"{file}:Zab")) == "node=Zab"
 
 
 @pytest.mark.parametrize("base", ["helps", "checks", "learns"])
