@@ -52,23 +52,31 @@ class FaultTimes:
 def first_fault_of_extend(
     extend: Callable[[Cluster], object], scenario: Scenario, seed: int
 ) -> int | None:
-    """Return when `extend` injects its first fault, by simulating beyond the horizon."""
+    """Return when `extend` injects its first fault, if necessary by simulating beyond the horizon.
+    The real horizon comes first, because `extend` may time its faults by it.
+    """
     if scenario.nemesis or scenario.random_failures or scenario.has_script:
         return None  # their faults cannot be told from it
-    found: list[int] = []
+    watched: list[tuple[int, FaultTimes]] = []  # of each run, with the start of its load
 
     def look(cluster: Cluster, faults: FaultTimes) -> None:
         env = cluster.env
-        if (at_us := faults.first_unplanned()) is not None:
-            found.append(at_us - cluster.load_started_us)
-        if found or cluster.trace.events > EVENTS_MAX:
+        if faults.first_unplanned() is not None or cluster.trace.events > EVENTS_MAX:
             env.stop()
         env.call_at(env.now + scenario.horizon_us, lambda _: look(cluster, faults), None)
 
-    def observe(cluster: Cluster, _: object) -> None:
-        cluster.on_load(lambda: look(cluster, FaultTimes(cluster)))
+    def watch(cluster: Cluster) -> None:
+        watched.append((cluster.load_started_us, faults := FaultTimes(cluster)))
+        look(cluster, faults)
 
-    with quiet_nodes(), suppress(Exception):  # the sweep itself reports errors within the horizon
-        longer = scenario.derive(horizon_us=HORIZONS_MAX * scenario.horizon_us)
-        Run(longer, seed, (), "nothing", (), extend, observe)
-    return min(found, default=None)
+    def observe(cluster: Cluster, _: object) -> None:
+        cluster.on_load(lambda: watch(cluster))
+
+    for horizons in (1, HORIZONS_MAX):
+        with quiet_nodes(), suppress(Exception):  # the sweep reports errors within the horizon
+            longer = scenario.derive(horizon_us=horizons * scenario.horizon_us)
+            Run(longer, seed, (), "nothing", (), extend, observe)
+        for load_us, faults in watched:
+            if (at_us := faults.first_unplanned()) is not None:
+                return at_us - load_us
+    return None

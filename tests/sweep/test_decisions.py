@@ -62,6 +62,10 @@ def test_the_table_the_json_and_the_figure_show_decisions():
     assert [list(axes.lines[0].get_ydata()) for axes in figure.axes] == [[1, 0], [5]]
 
 
+def test_a_sweep_in_which_faults_prevent_every_decision_has_a_rate_of_zero():
+    assert list(sweep({"failed_nodes": [3]}, protocol=Majority, **KEYS)["decided"]) == [0, 0]
+
+
 def test_a_protocol_that_never_uses_learned_has_no_decision_rate():
     assert sweep({"nodes": [1]}, protocol=Silent, replications=1)["decided"].isna().all()
 

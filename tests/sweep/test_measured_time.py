@@ -114,6 +114,21 @@ def test_a_late_fault_of_a_users_process_is_refused(at_ms):
         sweep({}, scenario, replications=2, extend=failing_at(at_ms))
 
 
+def test_a_users_process_may_time_its_fault_by_the_horizon():
+    def in_the_middle(cluster):
+        yield cluster.env.timeout((cluster.scenario.horizon_us - cluster.env.now) // 2)
+        cluster.machines["node-0"].fail()
+
+    def extend(cluster):
+        cluster.env.process(in_the_middle(cluster))
+
+    scenario = STEADY.replace(protocol=Echo, nodes=1, horizon="4s")
+
+    table = sweep({}, scenario, replications=1, extend=extend, diagnose=False)
+
+    assert table["availability"][0] == pytest.approx(2 / 3, abs=0.04)
+
+
 def test_a_users_process_may_go_on_after_the_measured_time():
     assert "fault at 2.5 s comes after the last measured" in said(extend=failing_at(500, 2_500))
 
