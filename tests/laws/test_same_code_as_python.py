@@ -122,6 +122,16 @@ def test_a_neighbour_that_a_loaded_library_hides_is_refused(name, line):
         outcome("solo.py")
 
 
+@pytest.mark.parametrize("after", ["", "\nsys.path.pop()"])
+def test_a_directory_that_a_protocol_appends_comes_before_the_project(after):
+    write("cord.py", IS_SAFE["ok"])
+    write("libs/cord.py", IS_SAFE["violated"])
+    imports = "import sys\nsys.path.append('libs')\nfrom cord import IS_SAFE"
+    write("models/solo.py", imports + after + USES_CORD)
+
+    assert outcome("models/solo.py") == ("violated", [])
+
+
 def test_an_adapter_may_have_the_name_of_its_library():
     write("site-packages/cord.py", IS_SAFE["violated"])
     sys.path.append(str(Path("site-packages").resolve()))
