@@ -303,16 +303,13 @@ def test_a_package_above_the_project_runs_only_with_trust(line, monkeypatch):
 
 
 @pytest.mark.parametrize("call", ["append(", "insert(0, "])
-def test_a_file_that_extends_the_import_path_gets_what_it_asks_for_or_is_refused(call):
+def test_a_file_that_extends_the_import_path_gets_what_it_asks_for(call):
     write("src/rear.py", CODES["ok"])
     write("vendor/rear.py", CODES["violated"])
     extend = f"import sys\nsys.path.{call}{str(Path('vendor').resolve())!r})"
     write("models/heir.py", f"{extend}\nfrom rear import Member")
 
-    if call == "append(":
-        assert_refuses("import rear gets", in_process("run", "models/heir.py"))
-    else:
-        assert verdict("models/heir.py") == "violated"
+    assert verdict("models/heir.py") == "violated"
 
 
 def test_a_test_imports_its_own_neighbour_although_another_was_named():
