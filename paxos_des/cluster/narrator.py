@@ -194,6 +194,18 @@ class Narrator:
         faults = map(self._of_scenario, self._scenario.faults)
         return Words(tuple(map(self.describe, overrides)), (*faults, *self._failed_nodes()))
 
+    def begun_faults(self) -> Iterator[tuple[int, int, set[NodeId]]]:
+        """Yield each fault of the scenario that has begun: its number, the index of the next event,
+        and the nodes at which the trace may record it.
+        """
+        if self._cluster is None:
+            return
+        for number, fault in enumerate(self._cluster.scenario.faults):
+            key = next(((it.fault, it.at_us) for it in self._occurrences.get(fault, ())), None)
+            if applied := self._applied.get(key or (fault, fault.at_us)):
+                nodes = {node for place in applied.places for node in place}
+                yield number, applied.next_event, nodes or set(self._cluster.machines) | {"nemesis"}
+
     def _of_scenario(self, fault: Fault) -> str:
         table, cluster = fault.to_dict(), self._cluster
         if cluster is None or cluster.script is None or not fault.is_scripted:

@@ -12,9 +12,8 @@ from paxos_des.checks.check import Violation
 from paxos_des.errors import printable
 from paxos_des.names import NodeId, group_of
 from paxos_des.report.selection import LINES_MAX, proves, select_events, select_first_events
-from paxos_des.report.story.changes import first_lines
 from paxos_des.report.timeline import TimelineEvent, signs_of, timeline
-from paxos_des.report.value_text import hanging, packed
+from paxos_des.report.value_text import first_lines, hanging, packed
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import format_duration
 

@@ -2,10 +2,12 @@
 
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 
 from paxos_des.cluster.run import Run, simulate
+from paxos_des.errors import RunTooLongError
 from paxos_des.report.ascii_diagram import draw
-from paxos_des.report.telling import tell, without_each_override
+from paxos_des.report.telling import tell
 from paxos_des.report.timeline import first_difference, timeline
 from paxos_des.report.view import view_of
 from paxos_des.search.failures import Failure, limit_trace
@@ -47,8 +49,10 @@ def comparison(failure: Failure) -> str:
 
 def _similar(run: Run) -> Iterator[tuple[str, Run]]:
     """Yield similar runs, each with what makes the difference."""
-    for number, story in without_each_override(run, from_us=_NO_STATES):
-        yield f'Without "{run.words.overrides[number]}"', story.run
+    for number, words in enumerate(run.words.overrides):
+        others = *run.overrides[:number], *run.overrides[number + 1 :]
+        with suppress(RunTooLongError):
+            yield f'Without "{words}"', tell(run, others, from_us=_NO_STATES).run
     for seed in () if run.overrides else range(SEEDS):
         other = simulate(
             run.scenario, seed=seed, schedule=(), checks=run.checks, extend=limit_trace

@@ -2,6 +2,7 @@
 node, and where the first rule is broken.
 """
 
+from collections import defaultdict
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
@@ -10,12 +11,13 @@ import msgspec
 from paxos_des.cluster.run import Run
 from paxos_des.names import NodeId, group_of
 from paxos_des.report.ascii_diagram import diagram_of, draw
+from paxos_des.report.differences import describe_update
 from paxos_des.report.selection import proves, select_events
-from paxos_des.report.story.changes import whole_message
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.telling import try_to_tell
 from paxos_des.report.timeline import TimelineEvent
-from paxos_des.report.value_text import describe_data, message_type
+from paxos_des.report.value_text import message_type
 from paxos_des.report.view import view_of
 from paxos_des.sim.link_words import join_names
 
@@ -83,40 +85,50 @@ def _noise(story: Story) -> Iterator[int]:
 def _explained(story: Story) -> Iterator[TimelineEvent]:
     """Yield the rows with their notes, and without what these or the violation say already."""
     crashed = {row.node for row in story.rows if row.entries[0]["event"] == "crash"}
-    arrived = {row.entries[0].get("message_id") for row in story.rows}
-    violation = story.run.first_violation
+    violation, sends = story.run.first_violation, _sends(story)
+    calls = defaultdict[int, list[HandlerCall]](list)
+    for call in story.active_calls:
+        calls[story.first_row_of(call)].append(call)
     for at, row in enumerate(story.rows):
         if row.mark == "E" and violation and row.entries[0]["error"] in violation.message:
             yield replace(row, details=row.details[1:])
-        elif story.differences is None:
+        elif not story.has_attributes:
             yield row
         elif group_of(row.node) == "client":
             is_none = any(one.get("outcome") == "ok" and "result" not in one for one in row.entries)
             yield replace(row, details=[*row.details, ("the result is None",)]) if is_none else row
         else:
-            notes = []
-            if (change := story.differences.get(at)) is not None:
-                notes = [one for one in change.texts if (one,) not in row.details]
-                if change.is_restart:
-                    notes.insert(0, "changed since its crash:" if notes else "no attribute is lost")
-            notes += _sends(story, at, arrived)
+            updates = [update for call in calls[at] for update in story.updates_of(call)]
+            notes = list(map(describe_update, updates))
+            notes += [text for call in calls[at] for text in story.remarks.get(call, ())]
+            notes = [note for note in notes if (note,) not in row.details]
+            if any(call.kind == RESTART for call in calls[at]):
+                notes.insert(0, "changed since its crash:" if notes else "no attribute is lost")
+            notes += [f"sends {kind} to {join_names(to)}" for kind, to in sends[at].items()]
             shown = row if row.node in crashed else _without_stored_values(row)
-            yield replace(shown, notes=notes, updates=change.updates if change else ())
+            yield replace(shown, notes=notes, updates=updates)
 
 
-def _sends(story: Story, at: int, arrived: Collection[int | None]) -> Iterator[str]:
-    """Yield what a row sends. The fields of a message are shown where it arrives, if it does."""
-    targets: dict[str, list[NodeId]] = {}
-    for entry in story.outputs.get(at, ()):
-        if entry["event"] == "send":
-            message, is_drawn = entry["message"], entry["index"] in arrived
-            kind = message_type(message) if is_drawn else whole_message(message, story.rows[at])
-            targets.setdefault(kind, []).extend(entry["to"])
-    for kind, nodes in targets.items():
-        yield f"sends {kind} to {join_names(dict.fromkeys(nodes))}"
+def _sends(story: Story) -> dict[int, dict[str, dict[NodeId, None]]]:
+    """Return what each row sends, and to whom. The fields of a message are shown where it arrives,
+    if it does.
+    """
+    arrived = {row.entries[0].get("message_id") for row in story.rows}
+    sends = defaultdict[int, dict[str, dict[NodeId, None]]](dict)
+    for entry in story.entries:
+        if entry["event"] != "send" or not story.rows:
+            continue
+        at, message = story.row_of(entry["index"]), entry["message"]
+        while at and story.rows[at].is_lost:  # the same step has sent that message too
+            at -= 1
+        row = story.rows[at]
+        if (row.node, row.at_us) == (entry["node"], entry["time_us"]):
+            is_drawn = entry["index"] in arrived
+            kind = message_type(message) if is_drawn else row.wording.whole(message)
+            sends[at].setdefault(kind, {}).update(dict.fromkeys(entry["to"]))
+    return sends
 
 
 def _without_stored_values(row: TimelineEvent) -> TimelineEvent:
-    values = [f" = {describe_data(one.get('value'))}" for one in row.entries if "item" in one]
-    details = [tuple(part for part in one if part not in values) for one in row.details]
+    details = [tuple(part for part in one if not part.startswith(" = ")) for one in row.details]
     return replace(row, details=details)

@@ -1,8 +1,7 @@
 """Simulates a run again, to tell its story."""
 
 import sys
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from paxos_des.cluster.check_selection import is_final_check
@@ -10,7 +9,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.narrator import Narrator
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.errors import RunTooLongError, raise_if_from_outside
+from paxos_des.errors import raise_if_from_outside
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder, stop_early
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.recorder import Recorder
@@ -20,6 +19,7 @@ from paxos_des.report.value_text import words_of_violation
 from paxos_des.report.view import view_of
 from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import limit_trace
 
 
@@ -30,9 +30,10 @@ def tell(
     *,
     attention: Attention = NO_ATTENTION,
     from_us: int = 0,
+    scenario: Scenario | None = None,
 ) -> Story:
-    """Simulate a run again: with another schedule if one is given, and up to a certain time if the
-    verdict allows it. With `from_us`, it has the states of nodes from then up to the violation.
+    """Simulate a run again: with another schedule or scenario if given, and up to a certain time if
+    the verdict allows it. With `from_us`, it has the states of nodes from then up to the violation.
     """
     violation, checks = run.first_violation, run.checks
     view = view_of(run.scenario)
@@ -55,7 +56,7 @@ def tell(
         if until_us is not None and not is_final:
             cluster.env.call_at(until_us, stop_early, cluster)
 
-    again = _simulate(run, schedule, checks, extend, attention)
+    again = _simulate(run, checks, extend, attention, schedule=schedule, scenario=scenario)
     again._selected = run._selected
     if schedule is None:
         again._doubt = run._doubt  # a repetition lacks the checks and warnings that caused it
@@ -96,16 +97,18 @@ def record_again(run: Run, attention: Attention) -> list[HandlerCall]:
     """Simulate a run again, and return only its steps."""
     recorder = CallRecorder(attention)
     with quiet_nodes():
-        _simulate(run, None, run.checks if run.first_violation else (), recorder.watch, attention)
+        _simulate(run, run.checks if run.first_violation else (), recorder.watch, attention)
     return recorder.calls
 
 
 def _simulate(
     run: Run,
-    schedule: Sequence[Any] | None,
     checks: Sequence[str],
     watch: Callable[[Cluster], object],
     attention: Attention,
+    *,
+    schedule: Sequence[Any] | None = None,
+    scenario: Scenario | None = None,
 ) -> Run:
     watchers = [watch]
 
@@ -122,7 +125,7 @@ def _simulate(
         sys.settrace(None)
     try:
         return simulate(
-            run.scenario,
+            scenario or run.scenario,
             seed=run.seed,
             schedule=run.overrides if schedule is None else schedule,
             record="trace",
@@ -132,16 +135,6 @@ def _simulate(
     finally:
         if attention.code is not None:
             sys.settrace(tracer)
-
-
-def without_each_override(
-    run: Run, until_us: int | None = None, from_us: int = 0, numbers: Iterable[int] | None = None
-) -> Iterator[tuple[int, Story]]:
-    """Yield each override's number, or some `numbers`, with the story of the run without it."""
-    for number in range(len(run.overrides)) if numbers is None else numbers:
-        others = *run.overrides[:number], *run.overrides[number + 1 :]
-        with suppress(RunTooLongError):  # the run is too long
-            yield number, tell(run, others, until_us, from_us=from_us)
 
 
 def try_to_tell(

@@ -3,7 +3,7 @@
 Each is a delivery, a loss, a timer or a fault, together with what the node did because of it.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 
@@ -13,6 +13,7 @@ from paxos_des.errors import short_repr
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.differences import Update
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.value_text import (
     DATA_MAX,
     Text,
@@ -117,9 +118,15 @@ class TimelineEvent:
 
 
 def timeline(
-    entries: Iterable[Entry], wording: Wording, *, has_heartbeats: bool = False
+    entries: Iterable[Entry],
+    wording: Wording,
+    *,
+    has_heartbeats: bool = False,
+    owner: Callable[[int], HandlerCall | None] | None = None,
 ) -> Iterator[TimelineEvent]:
-    """Yield the events of a trace in order; those of heartbeats only with `has_heartbeats`."""
+    """Yield the events of a trace in order; those of heartbeats only with `has_heartbeats`. If the
+    `owner` of each entry is known, writes of different steps that share an fsync are kept apart.
+    """
     last: TimelineEvent | None = None
     leads: dict[NodeId, bool] = {}
     for entry in with_deliveries(entries):
@@ -137,6 +144,7 @@ def timeline(
             and not last.is_lost
             and last.entries[0]["event"] != "nemesis"  # at a step, it comes within a handler
             and (last.node, last.at_us) == (entry["node"], entry["time_us"])
+            and not (is_effect and owner and _is_of_other_step(entry, last, owner))
         ):
             last.entries.append(entry)
             if is_effect:
@@ -152,6 +160,15 @@ def timeline(
         last = _new_event(entry, wording, has_primary=any(leads.values()))
     if last is not None:
         yield _with_links(last)
+
+
+def _is_of_other_step(
+    entry: Entry, event: TimelineEvent, owner: Callable[[int], HandlerCall | None]
+) -> bool:
+    if event.mark == "!" or (call := owner(entry.get("index", -1))) is None:
+        return False  # a restart reports the writes that it finds
+    first = event.entries[0]["index"]
+    return call is not owner(first) and call.event != first
 
 
 def first_difference(one: Sequence[TimelineEvent], other: Sequence[TimelineEvent]) -> int:

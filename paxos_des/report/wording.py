@@ -2,15 +2,17 @@
 
 # ruff: noqa: ARG002 - a default does not need all that an override may need
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.node.values.requests import command_of
+from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.value_text import (
     Text,
     describe_data,
     describe_name,
     format_value,
+    message_type,
     shortened,
     truncate,
 )
@@ -47,6 +49,11 @@ class Wording:
             if name != "type"
         )
 
+    def whole(self, message: object) -> str:
+        """Return the type of a message, and its fields."""
+        kind, fields = message_type(message), self.fields(message)
+        return f"{kind} ({fields})".removesuffix(" ()") if " " in kind else f"{kind}({fields})"
+
     def field(self, name: str, value: object) -> str:
         return format_value(value) if command_of(value) else describe_name(value)
 
@@ -69,3 +76,23 @@ class Wording:
         if entry.get("deleted"):
             return "", (f"deletes {item}",)
         return "", (f"stores {item}", f" = {describe_data(entry.get('value'))}")
+
+
+class GivenWording(Wording):
+    """Shows messages and writes as the nodes made them. The trace has lists in place of tuples."""
+
+    def __init__(self, entries: Sequence[Entry], given: Mapping[int, object]) -> None:
+        self._given = given  # by the index of an entry
+        self._indexes = {
+            id(entry["message"]): entry.get("message_id", entry["index"])
+            for entry in entries
+            if "message" in entry
+        }
+
+    def fields(self, message: object) -> str:
+        given = opened(self._given.get(self._indexes.get(id(message), -1)))
+        return super().fields(given.fields if type(given) is ObjectCopy else message)
+
+    def effect(self, entry: Entry) -> tuple[str, Text]:
+        value = self._given.get(entry["index"], entry.get("value"))
+        return super().effect({**entry, "value": value})

@@ -13,7 +13,7 @@ from paxos_des.cluster.run import Run
 from paxos_des.names import group_of
 from paxos_des.paxos.view.paxos_wording import format_ballot
 from paxos_des.report.story.recorder import STATUS, Line
-from paxos_des.report.timeline import timeline
+from paxos_des.report.telling import tell
 from paxos_des.report.value_text import as_json, format_value
 from paxos_des.report.view import view_of
 from paxos_des.sim.choices import Choice
@@ -59,7 +59,7 @@ class Moments:
             extend=self._watch,
         )
         self._trace = list(again.trace)
-        self.rows = list(timeline(self._trace, self._view.wording, has_heartbeats=True))
+        self.rows = tell(run, schedule).rows
         self._asked = list(self._answers)
         self._ends = [*(row.entries[0]["index"] for row in self.rows[1:]), max(self._answers)]
         self._is_own = bool(run.scenario.definition.kinds)

@@ -137,3 +137,39 @@ def test_an_arrow_key_brings_the_diagram_into_the_window(open_page):
     page.keyboard.press("ArrowRight")
 
     assert not page.evaluate(is_below)
+
+
+def test_back_undoes_next_from_an_event_that_the_filter_excludes(open_page):
+    page = open_page(cached_page_of(of_mutant("accept-below-promise")))
+    page.evaluate("go({ event: run.led.at(-2) + 1, show: 'led' })")
+
+    for excluded in page.evaluate("items.filter(Array.isArray).map(([first]) => first)")[:-1]:
+        page.evaluate("(event) => go({ event, unfolded: [] })", excluded)
+        page.locator("#next").click()
+        assert page.evaluate("view.event") > excluded
+        page.locator("#back").click()
+        assert page.evaluate("view.event") == excluded
+
+
+def test_keys_keep_their_meaning_after_a_click(open_page):
+    page = open_page(cached_page_of(of_mutant("accept-below-promise")))
+
+    page.locator("#back").click()
+    page.keyboard.press("Space")
+    expect(page.locator("#play")).to_have_text("Stop")
+
+    page.locator("#charts [data-axis]").click()
+    page.keyboard.press("Enter")
+    expect(page.locator("#debugger")).to_be_visible()
+
+
+def test_a_slot_that_does_not_exist_is_named(open_page):
+    page = open_page(cached_page_of(of_preset("lossy")))
+
+    page.locator("#slot").fill("9999")
+    page.keyboard.press("Enter")
+    expect(page.locator("#no-slot")).to_contain_text("9999")
+
+    page.locator("#map i").nth(3).click()
+    expect(page.locator("caption")).to_contain_text("Slot 3,")
+    expect(page.locator("#no-slot")).to_be_empty()

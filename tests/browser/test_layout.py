@@ -8,9 +8,9 @@ import pytest
 from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
 from playwright.sync_api import expect
 from report.scripted_votes import scripted_run
-from report.shrunk_runs import shrunk_run
+from report.shrunk_runs import buggy_keys, shrunk_run
 
-from paxos_des import PromiseMade, VoteCast
+from paxos_des import PromiseMade, Scenario, VoteCast, simulate
 from paxos_des.report.charts.drawing import Drawing
 
 pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
@@ -96,7 +96,7 @@ def test_the_diagram_opens_at_the_violated_slot(open_page):
     rows = " ".join(page.locator("#rows .words").all_inner_texts())
 
     expect(page.locator("#mode option:checked")).to_contain_text("slot 0:")
-    assert set(re.findall(r"slot=(\d), value", rows)) == {"0"}
+    assert set(re.findall(r"(?<!\()ballot=\d+, slot=(\d), value", rows)) == {"0"}
 
 
 def test_a_click_on_the_overview_goes_to_that_moment(open_page):
@@ -116,3 +116,60 @@ def test_a_notebook_without_the_frame_shows_a_picture(open_page):
     expect(page.locator("img")).to_be_visible()
     assert page.locator("img").evaluate("(image) => image.naturalWidth") >= 760
     expect(page.locator("pre")).to_contain_text("is violated")
+
+
+BROKEN_WORDS = """() => {
+  const broken = [];
+  const texts = document.createTreeWalker(document.querySelector("main"), NodeFilter.SHOW_TEXT);
+  while (texts.nextNode()) {
+    for (const word of texts.currentNode.data.matchAll(/\\w+(-\\d+)?/g)) {
+      const range = new Range();
+      range.setStart(texts.currentNode, word.index);
+      range.setEnd(texts.currentNode, word.index + word[0].length);
+      if (new Set([...range.getClientRects()].map(({ top }) => top)).size > 1) broken.push(word[0]);
+    }
+  }
+  return broken;
+}"""
+
+
+@cache
+def wide_starter():
+    keys = buggy_keys("starter-lowest-vote") | {"nodes": {"acceptor": 15, "leader": 3}}
+    return simulate(Scenario(**keys, requests=1, nemesis="none"), seed=3)
+
+
+@pytest.mark.parametrize("width", [700, 1440])
+@pytest.mark.parametrize("make_run", [wide_starter, cache(lambda: of_preset("duel", acceptors=15))])
+def test_no_word_breaks_apart_with_15_acceptors(make_run, width, open_page):
+    page = open_page(cached_page_of(make_run()), viewport={"width": width, "height": 800})
+
+    for _ in ("closed", "open"):
+        assert page.evaluate(BROKEN_WORDS) == []
+        assert page.evaluate(CUT_OFF) == []
+        assert page.evaluate("document.documentElement.scrollWidth") <= width
+        page.keyboard.press("Enter")
+    expect(page.locator("#debugger")).to_be_visible()
+
+
+def test_a_ballot_has_one_spelling_and_an_item_has_one_time(open_page):
+    page = open_page(cached_page_of(shrunk_run("no-resend")))
+    page.locator("#choose-steps").select_option("all")
+    texts = page.evaluate("page.texts.flat().join(' ')")
+
+    assert "ballot=(1, " in texts
+    assert not re.findall(r"\[\d, 'leader-\d'\]|'s _\b", texts)
+    assert not re.findall(r"(?i)\bat [\d.]+ \w+ at \d", page.inner_text("#steps"))
+
+
+def test_a_long_list_has_links_to_its_earlier_and_later_steps(open_page):
+    page = open_page(cached_page_of(of_preset("2009", seed=0, requests=400)))
+    page.locator("#choose-steps").select_option("all")
+    page.keyboard.press("End")
+    heading = page.locator("#step-by-step")
+
+    while (earlier := page.locator("#steps .more", has_text="earlier")).count():
+        earlier.locator("button").click()
+    expect(heading).to_contain_text("Steps: 1 to 600")
+    page.locator("#steps .more button").click()
+    expect(heading).not_to_contain_text("Steps: 1 to 600")

@@ -120,7 +120,7 @@ def assert_one_event(shown, story):
     node = re.search(r" · (\S+):", shown["now"])[1]
     assert shown["acting"] == node
     assert shown["rowNode"] in (node, None)  # a lost message has no mark
-    if story.differences is None:  # attributes belong to no slot
+    if not story.has_attributes:  # attributes belong to no slot
         assert f"for slot {url['slot']} " in shown["stateTitle"]
     if "run" not in url:
         assert_event_of_story(shown, url, node, story)

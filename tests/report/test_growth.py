@@ -11,7 +11,7 @@ import pytest
 from paxos_des import Node, Scenario, simulate
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.run_chart import draw_overview
-from paxos_des.report.differences import describe_update, updates_between
+from paxos_des.report.differences import describe_update, trimmed, updates_between
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.snapshots import Copier, is_same
 from paxos_des.report.steps.call_recorder import CallRecorder
@@ -135,11 +135,21 @@ def run_of(protocol, steps):
 
 
 def test_a_story_keeps_no_copy_of_a_long_log_for_each_entry():
-    changes = list(tell(run_of(Writer, 200)).differences.values())
+    story = tell(run_of(Writer, 200))
+    updates = [update for call in story.active_calls for update in story.updates_of(call)]
 
-    assert "log[190] = 190" in [text for change in changes for text in change.texts]
-    logs = [one.new for change in changes for one in change.updates if one.path == ("log",)]
-    assert max(map(len, logs)) < 100
+    assert "log[190] = 190" in map(describe_update, updates)
+    assert max(len(update.new) for update in updates if type(update.new) is list) < 10
+
+
+@pytest.mark.parametrize("kind", [list, frozenset])
+@pytest.mark.parametrize(
+    "new", [range(101), range(103), range(98), [*range(90), 200], range(5, 100)]
+)
+def test_a_trimmed_update_reads_the_same(kind, new):
+    (update,) = updates_between({"log": kind(range(100))}, {"log": kind(new)})
+
+    assert describe_update(trimmed(update)) == describe_update(update)
 
 
 class Ticker(Node):

@@ -19,7 +19,8 @@ from shell import in_process
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.paxos.mutants.mutant import schedule_path
-from paxos_des.report.page.page import _outcome, page_of, tell
+from paxos_des.report.page.page import page_of, tell
+from paxos_des.report.page.what_if import outcome
 from paxos_des.report.story.story import Story
 from paxos_des.search.failures import Failure
 from paxos_des.sim.describe import format_duration
@@ -95,7 +96,7 @@ def test_without_any_one_of_its_faults_a_failure_does_not_happen(mutant: str) ->
     failing, *others = data_of(page_of(failure.replay()))["runs"]
 
     assert failing["violated"]
-    assert len(others) == len(failure.schedule)
+    assert len(others) == len(failure.schedule) + len(failure.scenario.faults)
     assert not any(other["violated"] for other in others)
     assert {step[4] for step in failing["steps"]} >= set(range(1, len(others) + 1))
 
@@ -180,7 +181,7 @@ def test_a_what_if_says_so_if_nothing_is_chosen():
     failing = tell(failure_of("volatile-vote").replay())
     stuck = simulate("duel", failed_acceptors=2, horizon="10ms")
 
-    assert _outcome(tell(stuck), failing) == (", but nothing is chosen in slot 0 by 10 ms",)
+    assert outcome(tell(stuck), failing) == (", but nothing is chosen in slot 0 by 10 ms",)
 
 
 def test_the_message_that_caused_an_exception_is_shown() -> None:

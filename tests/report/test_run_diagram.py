@@ -10,7 +10,8 @@ from paxos_des.paxos import Acceptor, Prepare
 from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.paxos.view.paxos_wording import PaxosWording
 from paxos_des.report.failure_text import failure_page
-from paxos_des.report.page.page import _alternatives, tell
+from paxos_des.report.page.page import tell
+from paxos_des.report.page.what_if import alternatives_of
 from paxos_des.report.run_diagram import diagram_of_run
 from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import Choice, ChoiceKey
@@ -140,13 +141,16 @@ def test_the_first_broken_rule_is_in_the_shortest_diagram():
     assert diagram.count("<== violates durability") == 1
 
 
-def test_a_page_has_no_alternatives_that_would_be_too_long_together(monkeypatch):
+def test_a_page_says_so_if_it_omits_alternatives_that_would_be_too_long(monkeypatch):
     run = Failure.load(schedule_path("ignores-accepted-values")).replay()
     story = tell(run)
-    assert len(list(_alternatives(run, story))) == 2
+    alternatives, note = alternatives_of(run, story)
+    assert (len(alternatives), note) == (2, "")
 
-    monkeypatch.setattr("paxos_des.report.page.page.ROWS_OF_ALTERNATIVES", len(story.rows))
-    assert not list(_alternatives(run, story))
+    monkeypatch.setattr("paxos_des.report.page.what_if.ROWS_MAX", len(story.rows) // 3)
+    alternatives, note = alternatives_of(run, story)
+    assert not alternatives
+    assert note
 
 
 def test_a_page_shows_what_a_node_does_after_its_answer_is_lost():

@@ -14,7 +14,6 @@ from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
 from paxos_des.report.steps.store_gets import UnclaimedItem
-from paxos_des.report.story.changes import whole_message
 from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import (
@@ -96,7 +95,7 @@ class StepWords:
         if type(envelope.message) is messages.Request:
             return self.value(envelope.message.command, size)
         if self.has_programs:  # the story has decoded its bytes
-            return whole_message(self.story.entries[envelope.index]["message"], self.story.rows[0])
+            return self.story.rows[0].wording.whole(self.story.entries[envelope.index]["message"])
         return self.value(envelope.message, size)
 
     def kind(self, envelope: SendEvent) -> str:
@@ -151,8 +150,7 @@ class StepWords:
 
     def remarks(self, call: HandlerCall) -> list[str]:
         """Return what a step does to the files and threads of a `Program`."""
-        change = (self.story.differences or {}).get(self.story.row_of(call.event))
-        return change.remarks if change and change.node == call.node else []
+        return self.story.remarks.get(call, [])
 
 
 def _inner_kinds(message: Any) -> dict[str, str]:

@@ -18,10 +18,12 @@ function drawControls() {
   byId("choose-steps").hidden = byId("choose-steps").length < 2;
 }
 
-/** Go to the next event that the diagram shows, or to the one before. */
+/** Go to the next event that the diagram shows, or to the one before. The current event stays in
+ * the diagram even if the filter excludes it, so that the opposite step returns to it. */
 function stepBy(by) {
-  const event = events[lastUpTo(events, view.event) + by];
-  go({ event: event ?? view.event }, "replaceState");
+  const event = events[lastUpTo(events, view.event) + by] ?? view.event;
+  const isExtra = events !== filtered && event !== view.event;
+  go({ event, unfolded: isExtra ? [...view.unfolded, [view.event, view.event]] : view.unfolded }, "replaceState");
 }
 
 /** Take a step and schedule the next one, which any change of the view cancels. */
@@ -43,7 +45,7 @@ const KEYS = {
 
 /** Return whether an element needs a key for itself. */
 function usesKey(target, key) {
-  if (key === "Enter") return target !== byId("diagram");
+  if (key === "Enter") return target.matches("a, button, input, select, summary");
   if (target.matches("select") || byId("debugger").contains(target)) return !/^(Escape|ArrowLeft|ArrowRight)$/.test(key);
   return target.matches(key === " " ? "input, button, summary" : "input");
 }
@@ -72,10 +74,9 @@ function connectControls() {
   byId("close").onclick = KEYS.Escape;
   byId("play").onclick = playOrStop;
   byId("first-broken").onclick = () => go({ event: run.first[0], slot: run.focus });
-  byId("original").onclick = () => {
-    const link = `without-${view.run}`;
-    go({ run: 0 });
-    byId(link)?.focus({ preventScroll: true });
+  byId("original").onclick = () => go(departure.view);
+  document.onclick = ({ detail: clicks }) => { // or the space bar would press the button again
+    if (clicks && document.activeElement.matches("button:not(#original, [id^=without])")) byId("diagram").focus({ preventScroll: true });
   };
   connectDropdown(byId("mode"), (show) => ({ show, unfolded: [] }));
   connectDropdown(byId("choose-steps"), (list) => ({ list, item: undefined }));
@@ -94,6 +95,7 @@ function start(data) {
   history.scrollRestoration = "manual"; // `go` scrolls to the event
   // Without a counterexample, the timeline is the best place to start.
   if (!page.runs[0].summary) document.querySelector("main").before(byId("whole"));
+  byId("no-what-if").textContent = page.note;
   const hasCode = page.steps.rows.length > 0; // a recorded run has no steps
   byId("sharing").hidden = document.querySelector("#top-of-steps small").hidden = !hasCode;
   byId("signs").textContent =

@@ -71,7 +71,7 @@ function eventsOf(filter, slot) {
 
 const MANY_STEPS = 30; // from here on, the list can be shortened
 const isMain = ([, kind]) => !["change", "event", "chosen"].includes(kind);
-const numberOf = (item) => item[5]; // only steps of the summary have one
+const numberOf = (item) => item[5]; // of its step, if it describes a whole one
 
 /** Return the lists of steps with their labels, the default one first. */
 function listsFor(slot) {

@@ -4,7 +4,7 @@ const KINDS = { h: "heading", t: "text", c: "code", u: "unused" };
 
 /** Return a part of a text as a node: a number stands for a step. */
 function linked(part) {
-  if (typeof part !== "number") return element("bdi", "", part);
+  if (typeof part !== "number") return element("bdi", "", ...unbroken(part));
   const link = element("a", "", `#${part}`);
   link.href = `#step-${part}`;
   link.onclick = (event) => { // in the frame of a notebook, the link would load the notebook

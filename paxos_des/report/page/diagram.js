@@ -16,7 +16,7 @@ let tops = [];
 function drawDiagram() {
   const filter = [view.run, view.show, view.show === "slot" && view.slot, view.unfolded];
   if (isOutdated("filter", filter)) {
-    const unfolded = view.unfolded.flatMap(([first, last]) => [...run.node.keys()].slice(first, last + 1));
+    const unfolded = [START, ...run.node.keys()].filter((row) => view.unfolded.some(([first, last]) => first <= row && row <= last));
     filtered = sorted([...eventsOf(view.show, view.slot), ...unfolded]);
   }
   const passes = filtered[lastUpTo(filtered, view.event)] === view.event;

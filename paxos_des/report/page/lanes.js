@@ -1,13 +1,14 @@
 // The lanes of the diagram, each with the state of its node.
 
 const READABLE_LANE = 16; // rem, or about 30 characters
+const NARROW_LANE = 5.5; // rem; a narrower one has no room for a whole name, or for a state of Paxos
 
 let lanes = [];
 let laneWidth = 0;
 let lanesWidth = 0;
 let centres = new Map(); // of the lanes, by node
 let isStacked = false; // there is no room beside the arrows, so the words are below them
-let isListed = false; // the lanes are too narrow for attributes, so each node gets a row instead
+let isListed = false; // the lanes are too narrow for the states, so each node gets a row instead
 const isClient = (node) => nodeName(node).startsWith("client-") || nodeName(node) === "nemesis"; // little state
 const isSlim = (node) => isStacked && isClient(node);
 const widthOf = (node) => (isSlim(node) ? 1.6 * rem : isClient(node) ? Math.min(laneWidth, 5.5 * rem) : laneWidth);
@@ -22,17 +23,16 @@ function findLanes(events) {
   const clients = lanes.filter(isClient).length;
   const others = Math.max(1, lanes.length - clients);
   const beside = room - (listsAttributes ? 26 : 20) * rem; // without the time and the words
-  isStacked = beside < (clients * 5 + others * (listsAttributes ? 13 : 5)) * rem;
+  isStacked = beside < (clients * 5 + others * (listsAttributes ? 13 : NARROW_LANE)) * rem;
   const width = isStacked ? (room - 1 - clients * 1.6 * rem) / others
     : Math.max(beside / lanes.length, (beside - clients * 5.5 * rem) / others);
   laneWidth = Math.max(2.2 * rem, Math.min((isStacked ? 20 : 13) * rem, width));
   lanesWidth = 0;
   centres = new Map(lanes.map((node) => [node, (lanesWidth += widthOf(node)) - widthOf(node) / 2]));
   byId("diagram").style.setProperty("--lanes", `${lanesWidth}px`);
-  isListed = page.attributes && isStacked && laneWidth < READABLE_LANE * rem;
+  isListed = isStacked && laneWidth < (page.attributes ? READABLE_LANE : NARROW_LANE) * rem;
   byId("diagram").classList.toggle("stacked", isStacked);
   byId("diagram").classList.toggle("listed", isListed);
-  byId("diagram").classList.toggle("tight", laneWidth < 5.5 * rem);
 }
 
 /** Return what a node knows now, about the slot and apart from it: lines, and whether each is new. */
@@ -48,7 +48,7 @@ function stateOf(node) {
   });
 }
 
-const laneTitle = (node) => element("b", "", isSlim(node) ? shortName(node) : laneName(node));
+const laneTitle = (node) => element("b", "", isSlim(node) || isStacked && laneWidth < NARROW_LANE * rem ? shortName(node) : laneName(node));
 
 function drawLanes() {
   const ofSlot = page.attributes || view.slot === null ? "" : ` for slot ${view.slot}`;
@@ -56,7 +56,7 @@ function drawLanes() {
     view.event === START ? "Node state begins with the first event" : `Node state${ofSlot} after this event`;
   const panel = byId("lanes");
   panel.replaceChildren(...lanes.map((node) => {
-    const lane = element("div", isSlim(node) ? "slim" : "", laneTitle(node));
+    const lane = element("div", isSlim(node) ? "slim" : "", isListed ? element("b", "", laneName(node)) : laneTitle(node));
     lane.classList.toggle("acting", node === run.node[view.event]);
     lane.title = nodeName(node);
     if (!isListed) lane.style.width = `${widthOf(node)}px`;

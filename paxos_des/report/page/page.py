@@ -19,7 +19,6 @@ import re
 from base64 import b64encode
 from bisect import insort
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
 from gzip import compress
 from html import escape
 from importlib.resources import files
@@ -28,39 +27,30 @@ from typing import Any
 
 import msgspec
 
-from paxos_des.cluster.overrides import is_loss_rule
 from paxos_des.cluster.run import Run
 from paxos_des.errors import printable, raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot
-from paxos_des.node.runtime.logs import describe_slot, slot_from_json
+from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
+from paxos_des.report.explanation.step_list import whole_run
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
-from paxos_des.report.page.opened_steps import (
-    START_ROW,
-    attention_for_page,
-    deltas,
-    first_row_of,
-    opened_steps,
-)
+from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
 from paxos_des.report.page.size_limit import check_report_size, warn_if_slow
-from paxos_des.report.page.still import still_of
-from paxos_des.report.picture import picture_of, title_of
+from paxos_des.report.page.what_if import Alternative, alternatives_of, outcome, restored_row
+from paxos_des.report.picture import Picture, picture_of, title_of
 from paxos_des.report.story.reader import Step, round_order, slot_order
-from paxos_des.report.story.story import Story
-from paxos_des.report.telling import outcome_of, tell, try_to_tell, without_each_override
-from paxos_des.report.timeline import TimelineEvent, first_difference, signs_of
-from paxos_des.report.value_text import Text, ValueText, as_json, format_value
+from paxos_des.report.story.story import START_ROW, Story
+from paxos_des.report.telling import outcome_of, tell, try_to_tell
+from paxos_des.report.timeline import TimelineEvent, signs_of
+from paxos_des.report.value_text import Text, ValueText, format_value
 from paxos_des.report.view import view_of
-from paxos_des.scenario.protocol.history import FORGOTTEN
-from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import opener, replay_as_found, without_folders
-from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import write_text
 from paxos_des.support.garbage import only_young_collections
 from paxos_des.support.time_limit import TimeIsUp
@@ -70,7 +60,6 @@ SCRIPTS = (
     "debugger", "controls",
 )  # fmt: skip
 COMPRESSION = 6
-ALTERNATIVES_MAX = 40
 EVENTS_IN_SHARED_STORY = 20_000
 """Up to this size, a story with all states takes at most twice as long as that of a summary."""
 EVENTS_IN_NOTEBOOK = 5_000
@@ -78,11 +67,6 @@ EVENTS_IN_PICTURE = 300_000
 """A notebook shows the page of a run up to the first size, and its picture up to the second."""
 CHART_WIDTHS = (364, 620, 1240)
 """Charts are drawn in each of these widths, so that their text has its size on any screen."""
-ROWS_WITH_ALTERNATIVES = 3_000
-"""Of a longer run, the page has no alternatives."""
-ROWS_OF_ALTERNATIVES = 12_000
-"""If they would have more rows together, which takes many seconds, only loss rules get them, and
-with at most twice as many rows."""
 
 
 def write_page(
@@ -181,6 +165,12 @@ def _page_and_still(
     return page, still_of(picture, told)
 
 
+def still_of(picture: Picture, told: Explanation | None) -> str:
+    """Return HTML that stands for the page in a notebook that runs no scripts."""
+    text = told and f'<pre style="white-space: pre-wrap">{escape(told.with_next_step())}</pre>'
+    return (text or "") + picture.image
+
+
 def _code_of(name: str) -> str:
     """Return a script or a style sheet without indentation and comments."""
     code = (files(__package__) / name).read_text("utf-8")
@@ -219,13 +209,13 @@ class _Encoder:
         self.values: dict[bytes, int] = {}
         self.nodes: dict[NodeId, int] = {}
         self.voters: frozenset[NodeId] = frozenset()
-        self.alternatives: dict[int, int] = {}
+        self.links: dict[int | None, int] = {}  # by `Step.cause`, the number of an alternative
 
     def document(
         self, title: str, run: Run, story: Story, told: Explanation | None
     ) -> dict[str, Any]:
-        others = dict(_alternatives(run, story))
-        stories = [story, *others.values()]
+        others, note = alternatives_of(run, story)
+        stories = [story, *(other.story for other in others)]
         scenario = run.scenario
         rows = [row for one in stories for row in one.rows]
         taking_part = {row.node for row in rows} | {row.peer for row in rows if row.peer}
@@ -237,8 +227,8 @@ class _Encoder:
             self.nodes
         )
         view = view_of(scenario)
-        self.alternatives = {override: number for number, override in enumerate(others, 1)}
-        runs = [self._run(story, None)]
+        self.links = {other.item.cause: number for number, other in enumerate(others, 1)}
+        runs = [self._run(story, whole_run(story))]
         if told is not None and told.moments and told.story is story:
             runs[0]["summary"] = self._summary(told, story)
             if story.led:
@@ -249,13 +239,14 @@ class _Encoder:
                 runs[0]["ofViolatedSlot"] = sorted(_rows_of_violated_slot(told, story))
         if outcome_of(story.run) != outcome_of(run):
             runs[0]["head"] = self.text((_NOT_REPRODUCIBLE,))
-        for number, one in others.items():
-            runs.append(self._run(one, story, story.says[number]))
+        self.links = {}
+        runs += [self._alternative(other, story) for other in others]
         return {
             "title": title,
             "round": [view.round_name, view.round_help],
             "signs": signs_of(rows, view.wording),
-            "attributes": story.differences is not None,
+            "attributes": story.has_attributes,
+            "note": note,
             "disks": scenario.has_disks,
             "nodes": [[name, name.replace("-", " ")] for name in self.nodes],
             "values": [str(format_value(msgspec.json.decode(one))) for one in self.values],
@@ -263,42 +254,34 @@ class _Encoder:
             "runs": runs,
         }
 
-    def _run(self, story: Story, failing: Story | None, without: str = "") -> dict[str, Any]:
-        rows = story.rows
-        steps = story.steps
-        differs = -1
-        if failing is not None:
-            differs = first_difference(rows, failing.rows)
-            steps = [replace(one, override=None) for one in steps]
-            if differs >= 0:
-                note = ("From here on, this run differs from the original one",)
-                steps = sorted([*steps, Step(differs, "event", note)], key=lambda one: one.row)
+    def _alternative(self, alternative: Alternative, original: Story) -> dict[str, Any]:
+        story, row = alternative.story, restored_row(alternative, original)
+        steps, violation = whole_run(story), original.run.first_violation
+        if row >= 0:
+            note = Step(row, "event", ("Here, this run differs from the original one",))
+            insort(steps, note, key=lambda step: step.row)
+        run = self._run(story, steps) | {"without": alternative.without}
+        if row < 0:
+            return run | {"head": self.text(("This changes nothing.",))}
+        if violation and not (story.run.first_violation or story.run.gap or story.run._doubt):
+            head = f"{violation.check} holds here", *outcome(story, original), "."
+            run["head"] = self.text(head)
+        return run | {"start": row}
+
+    def _run(self, story: Story, steps: list[Step]) -> dict[str, Any]:
+        rows, violation = story.rows, story.run.first_violation
         happened = zip(*map(self._happened, rows), strict=True)
-        violation = story.run.first_violation
         first = next((one for one in steps if one.kind == "first-broken"), None)
         broken = next((one for one in reversed(steps) if one.kind == "broken"), None)
-        head: Text = ("No check is violated.",)
+        head: Text = ("No check is violated.",) if broken is None else broken.text
         if (why := story.run.gap or story.run._doubt) and violation is None:
             head = (f"The verdict is unknown: {why}.",)
-        elif failing is not None and differs < 0:
-            head = ("This changes nothing.",)
-        elif broken is not None:
-            head = broken.text
-        elif failing is not None and failing.run.first_violation is not None:
-            head = (
-                f"{failing.run.first_violation.check} holds here",
-                *_outcome(story, failing),
-                ".",
-            )
-        start = broken.row if differs < 0 and broken is not None else differs
         slots = _rows_of_slots(story)
-        if start < 0:
-            start = slots.get(story.focus, [0])[-1]
+        start = slots.get(story.focus, [0])[-1] if broken is None else broken.row
         return {
             "head": self.text(head),
             "first": None if first is None else [first.row, self.text(first.text)],
             "charts": [[width, *_charts(story, width)] for width in CHART_WIDTHS],
-            "without": without,
             "violated": violation is not None,
             "start": start,
             "focus": _slot_name(story.focus),
@@ -318,8 +301,8 @@ class _Encoder:
         }
 
     def _step(self, step: Step) -> list[Any]:
-        return [_row_of(step), step.kind, self.text(step.text), _slot_name(step.slot),
-                self.alternatives.get(-1 if step.override is None else step.override)]  # fmt: skip
+        text, slot = self.text(step.text), _slot_name(step.slot)
+        return [_row_of(step), step.kind, text, slot, self.links.get(step.cause), step.number]
 
     def _summary(self, told: Explanation, story: Story) -> list[list[Any]]:
         """Return the steps that the terminal prints, as `_step` does, but with the number and the
@@ -327,6 +310,7 @@ class _Encoder:
         """
         violations = {step.row: step for step in story.steps if step.kind.endswith("broken")}
         overrides = {step.override: step for step in story.steps if step.override is not None}
+        causes = {step.row: step.cause for step in story.steps if step.kind == "fault"}
         items: list[list[Any]] = []
         for moment in told.moments:
             kind, number = ("call", moment.call.number) if moment.call else ("fault", 0)
@@ -337,13 +321,12 @@ class _Encoder:
                 (start, _), *parts = highlight(printable(line))
                 parts.insert(0, (start.lstrip(), ""))
                 lines.append([(with_unbreakable_values(text), style) for text, style in parts])
-            alternative = self.alternatives.get(-1 if moment.override is None else moment.override)
-            row = first_row_of(moment.call, story) if moment.call else moment.row
-            if (
-                moment.override is not None
-            ):  # a delay is listed at the sending, but shows on arrival
-                row = _row_of(overrides[moment.override])
-            items.append([row, kind, None, None, alternative, number, lines])
+            row, cause = moment.row, causes.get(moment.row)
+            if moment.call:
+                row, cause = story.first_row_of(moment.call), None
+            elif moment.is_override:  # a delay is listed at the sending, but shows on arrival
+                row, cause = _row_of(overrides[moment.override]), moment.override
+            items.append([row, kind, None, None, self.links.get(cause), number, lines])
         waiting = [step for step in story.steps if step.kind == "waiting"]
         for step in (*violations.values(), *waiting):
             insort(items, self._step(step), key=lambda item: item[0])
@@ -474,47 +457,3 @@ def _charts(story: Story, width: int) -> Iterator[str]:
         drawing = Drawing(width)
         chart.draw(drawing)
         yield drawing.svg()
-
-
-def _alternatives(run: Run, story: Story) -> Iterator[tuple[int, Story]]:
-    """Yield the runs without one of the overrides, each with the number of the override."""
-    overrides, rows = run.overrides, len(story.rows)
-    if rows > ROWS_WITH_ALTERNATIVES or len(overrides) > ALTERNATIVES_MAX:
-        return
-    numbers: Sequence[int] = range(len(overrides))
-    if rows * len(overrides) > ROWS_OF_ALTERNATIVES:
-        rules = [number for number in numbers if is_loss_rule(overrides[number])]
-        numbers = rules[: 2 * ROWS_OF_ALTERNATIVES // rows]
-    end_us = story.rows[-1].at_us if story.rows else 0
-    for number, other in without_each_override(run, 2 * end_us + 1, numbers=numbers):
-        if story.focus is not None and story.focus in other.slots:
-            other.focus = story.focus
-            other.reader.add_promises(story.focus, other.judged_row, ())
-        yield number, other
-
-
-def _outcome(story: Story, failing: Story) -> Text:
-    """Return what becomes of the violation's slot in a run without one of the overrides."""
-    slot = failing.violated_slot if failing.slot is None else failing.slot
-    if slot is None:
-        overview = story.overview
-        asked = pluralize(len(overview.exchanges), "request")
-        return (f", with {len(overview.answered_us)} of {asked} answered",) * bool(
-            overview.exchanges
-        )
-    found: list[object] = []
-    for history in story.run._histories.values():
-        value = history[slot] if type(slot) is int and 0 <= slot < len(history) else None
-        if value not in (None, FORGOTTEN, *found):
-            found.append(value)
-    where = describe_slot(slot)
-    if len(found) == 1:
-        return f": everyone who learned {where} learned ", format_value(as_json(found[0]))
-    chosen = story.tables[slot].chosen if slot in story.tables else []
-    if chosen:
-        return ": ", format_value(chosen[0][2]), f" is chosen in {where}"
-    learned = (entry["slot"] for entry in story.entries if entry["event"] == "learn")
-    if found or slot in map(slot_from_json, learned):
-        return ()
-    end = format_duration(story.overview.end_us)
-    return (f", but nothing is chosen in {where} by {end}",)

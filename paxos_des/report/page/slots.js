@@ -5,44 +5,27 @@ const NARROW_TABLE = 3; // columns; with more, their names are short
 
 function goToSlot(slot) {
   go(run.slots.has(slot) ? { slot, event: undefined, step: view.step && 0 } : {});
-}
-
-function drawSlots() {
-  byId("slot").value = /^\d+$/.test(view.slot) ? view.slot : "";
-  if (!isOutdated("map", view.run, view.slot, innerWidth, view.step === null)) return;
-  // Slots with names, such as "2 of log 'x'", are neither in the map nor in its input.
-  const slots = [...run.slots.keys()].filter((slot) => /^\d{1,6}$/.test(slot)).map(Number);
-  byId("choose-slot").hidden = slots.length < 2;
-  byId("slot").max = slots.at(-1);
-  if (slots.length > 1) drawMap(slots);
+  if (slot && !run.slots.has(slot)) byId("no-slot").textContent = `This run has no slot ${slot}. Its last one is ${byId("slot").max}.`;
 }
 
 /** Draw a square for each slot: filled once a value is chosen. */
-function drawMap(slots) {
-  const canvas = byId("map");
-  const size = slots.length > 2000 ? 5 : slots.length > 100 ? 8 : 12;
-  const columns = Math.max(1, Math.floor((canvas.clientWidth || 300) / size));
-  canvas.width = columns * size;
-  canvas.height = Math.ceil((slots.at(-1) + 1) / columns) * size;
-  canvas.style.aspectRatio = `${canvas.width} / ${canvas.height}`;
-  const context = canvas.getContext("2d");
-  const style = getComputedStyle(document.documentElement);
-  for (const slot of slots) {
-    const values = new Set(tableOf(slot).chosen.map((one) => one[2]));
-    const colour = values.size > 1 ? "--bad" : values.size ? "--v0" : "--line";
-    context.fillStyle = style.getPropertyValue(colour);
-    const [x, y] = [(slot % columns) * size, Math.floor(slot / columns) * size];
-    context.fillRect(x, y, size - 1, size - 1);
-    if (String(slot) !== view.slot) continue;
-    context.strokeStyle = style.getPropertyValue("--text");
-    context.lineWidth = 2;
-    context.strokeRect(x + 1, y + 1, size - 3, size - 3);
+function drawSlots() {
+  byId("slot").value = /^\d+$/.test(view.slot) ? view.slot : "";
+  byId("no-slot").textContent = "";
+  const map = byId("map");
+  if (isOutdated("map", view.run)) {
+    // Slots with names, such as "2 of log 'x'", are neither in the map nor in its input.
+    const slots = [...run.slots.keys()].filter((slot) => /^\d+$/.test(slot));
+    byId("choose-slot").hidden = slots.length < 2;
+    byId("slot").max = slots.at(-1);
+    map.style.fontSize = `${slots.length > 2000 ? 4 : slots.length > 100 ? 7 : 11}px`;
+    map.replaceChildren();
+    for (const slot of slots) {
+      const values = new Set(tableOf(slot).chosen.map((one) => one[2])).size;
+      map.append(Object.assign(element("i", values > 1 ? "split" : values ? "chosen" : ""), { title: `slot ${slot}`, onclick: () => goToSlot(slot) }));
+    }
   }
-  canvas.onclick = (event) => {
-    const scale = canvas.width / canvas.clientWidth;
-    const slot = Math.floor((event.offsetY * scale) / size) * columns + Math.floor((event.offsetX * scale) / size);
-    goToSlot(String(slot));
-  };
+  for (const square of map.children) square.classList.toggle("shown", square.title === `slot ${view.slot}`);
 }
 
 function drawTable() {

@@ -5,14 +5,15 @@ const STEPS_SHIFT = 200; // a longer list moves with the event, by this many at 
 
 /** Return a step of the summary, with the lines that the terminal prints. */
 function summaryItem([, kind, , , , , lines]) {
-  const highlighted = (line) => element("span", "", ...line.map(([text, style]) => element("bdi", style, text)), "\n");
+  const highlighted = (line) => element("span", "", ...line.map(([text, style]) => element("bdi", style, ...unbroken(text))), "\n");
   return element("li", `summary ${kind}`, element("button", "step", ...lines.map(highlighted)));
 }
 
 function eventItem([row, kind, text], number) {
-  const [first = [], ...more] = linesOf(text);
-  const button = element("button", "step", element("span", "when", `at ${duration(timeOf(row))}`), " ",
-    element("span", "words", ...first.map(shown)), ...more.map((line) => element("span", "detail", ...line.map(shown))));
+  const [first, ...more] = kind === "change" ? plain(text).split("\n").map((line) => [line]) : linesOf(text);
+  const when = /^at \d/i.test(first[0]) ? "" : element("span", "when", `at ${duration(timeOf(row))} `); // unless it has its own time
+  const button = element("button", "step", when, element("span", "words", ...first.map(shown)),
+    ...more.map((line) => element("span", "detail", ...line.map(shown))));
   return element("li", kind, element("span", "number", number ? `#${number}` : ""), button);
 }
 
@@ -33,6 +34,13 @@ function listItem(item, place) {
   return made;
 }
 
+/** Return a link to a part of a long list that is not drawn. */
+function moreItems(all, place, count, words) {
+  const link = element("button", "link", `… ${count.toLocaleString("en")} ${words}`);
+  link.onclick = () => go({ event: all[place][0], item: place });
+  return count ? [element("li", "more", link)] : [];
+}
+
 function drawSteps() {
   const list = byId("steps");
   const all = itemsOf(view.list, view.slot);
@@ -43,17 +51,19 @@ function drawSteps() {
   if (isOutdated("steps", view.run, view.list, view.slot, start)) {
     byId("step-by-step").textContent = "Steps" +
       (items.length < all.length ? `: ${start + 1} to ${start + items.length} of ${all.length}` : "");
-    list.replaceChildren(...items.map((item, place) => listItem(item, start + place)));
+    const end = start + items.length;
+    list.replaceChildren(...moreItems(all, start - 1, start, "earlier"),
+      ...items.map((item, place) => listItem(item, start + place)), ...moreItems(all, end, all.length - end, "later"));
   }
-  [...list.children].forEach((made, place) => {
+  const drawnItems = list.querySelectorAll("li:not(.more)");
+  drawnItems.forEach((made, place) => {
     const isHere = start + place === view.item;
     made.classList.toggle("later", items[place][0] > view.event);
     made.classList.toggle("here", isHere);
     made.querySelector(".step").ariaCurrent = isHere ? "step" : null;
   });
-  const current = list.children[nearest - start];
+  const current = drawnItems[nearest - start];
   if (!current) return;
   if (hadFocus && !list.contains(document.activeElement)) current.querySelector(".step").focus({ preventScroll: true });
-  const { top, bottom } = list.getBoundingClientRect();
-  list.scrollTop += distanceTo(current, top, bottom);
+  reveal(current, list);
 }

@@ -41,8 +41,9 @@ let colours = [];
 const valueLabel = (value) => element("span", `value ${colourOf(value)}`, element("bdi", "", page.values[value]));
 
 /** Return a part of a text as a node: a number stands for a value. */
-const shown = (part) => (typeof part === "number" ? valueLabel(part) : element("bdi", "", onOneLine(part)));
+const shown = (part) => (typeof part === "number" ? valueLabel(part) : element("bdi", "", ...unbroken(onOneLine(part))));
 const onOneLine = (text) => text.replace(/\((\d+), (\d+)\)/g, "($1,\u00a0$2)"); // rounds
+const unbroken = (text) => text.split(/(\b\w{1,16}-\d{1,3}\b)/).map((part, at) => (at % 2 ? element("span", "name", part) : part));
 const words = (text) => page.texts[text].map(shown);
 
 function duration(us) {

@@ -13,6 +13,7 @@ const URL_RETRY_MS = 1000;
 
 let view = {};
 let run; // the data of `view.run`
+let departure = { view: { run: 0 }, tops: [] }; // where the reader has left the original run
 
 /** Change parts of the view, and let the others follow. A part that is undefined gets its default.
  * Stepping passes "replaceState", so that the browser's Back button skips it. */
@@ -20,12 +21,20 @@ function go(change, method = "pushState") {
   stopPlaying();
   const before = view;
   const kept = "run" in change ? {} : { ...view };
+  const scrollers = [byId("steps"), byId("story"), document.documentElement];
+  if (view.run === 0 && change.run) departure = { view, tops: scrollers.map((one) => one.scrollTop) };
   if (kept.step > page.steps.rows.length) kept.step = 0;
   view = completed({ ...kept, ...change });
   writeUrl(method);
   draw();
   if (view.run !== before.run) scrollTo(0, 0);
   if (!("list" in change) || "run" in change) scrollToEvent();
+  const link = before.run && !view.run && byId(`without-${before.run}`);
+  if (!link) return;
+  // Back from a "what if not?".
+  departure.tops.forEach((top, place) => { scrollers[place].scrollTop = top; });
+  scrollers.forEach((scroller) => reveal(link, scroller));
+  link.focus({ preventScroll: true });
 }
 
 /** Return a view whose parts exist and agree with each other, and load its `run`. */
@@ -102,13 +111,13 @@ function writeUrl(method) {
 function readUrl() {
   const parts = new URLSearchParams(location.hash.slice(1).replace(/^\d/, "event-$&").replace(/(^|&)(\w+)-/g, "$1$2="));
   const number = (name) => (/^\d+$/.test(parts.get(name)) ? Number(parts.get(name)) : undefined);
-  const ranges = parts.get("unfolded")?.match(/\d+-\d+/g);
+  const ranges = parts.get("unfolded")?.matchAll(/(-1|\d+)-(-1|\d+)/g) ?? [];
   return {
     run: number("run"),
     event: parts.get("event") === "start" ? START : number("event"),
     slot: parts.get("slot"),
     show: parts.get("show"),
-    unfolded: ranges?.map((range) => range.split("-").map(Number)),
+    unfolded: [...ranges].map((range) => range.slice(1).map(Number)),
     list: parts.get("list"),
     item: number("item"),
     step: number("step"),
@@ -143,6 +152,12 @@ function isOutdated(part, ...inputs) {
 function distanceTo(target, top, bottom) {
   const box = target.getBoundingClientRect();
   return Math.min(box.top - top, Math.max(0, box.bottom - bottom));
+}
+
+/** Scroll a panel, or the window, until it shows an element. */
+function reveal(target, panel) {
+  const { top, bottom } = panel === document.documentElement ? { top: 0, bottom: innerHeight } : panel.getBoundingClientRect();
+  panel.scrollTop += distanceTo(target, top, bottom);
 }
 
 /** Scroll only this window: `scrollIntoView` would also move a notebook around it. */

@@ -4,7 +4,7 @@ when, and which checks break first.
 
 from collections import defaultdict
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any
 
 from paxos_des.checks.check import Violation
 from paxos_des.checks.suite import Suite
@@ -18,7 +18,7 @@ from paxos_des.node.runtime.commands import Slot
 from paxos_des.program_hooks import ThreadState
 from paxos_des.report.differences import Update
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder
-from paxos_des.report.steps.node_states import OUTLINE_ITEMS_MAX
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.sim.choices import ChoiceKey
 from paxos_des.sim.events import (
     CONTINUES,
@@ -39,42 +39,6 @@ Line = tuple[str, Any]
 """Words, and the value that follows them; None if none does."""
 
 REQUESTS_SHOWN = 2
-
-
-class AttributeChange(NamedTuple):
-    """How an event changed the attributes of a node."""
-
-    event: int
-    node: NodeId
-    updates: list[Update]
-    remarks: list[str]  # on the files and threads of a `Program`
-    is_restart: bool
-    """Whether it compares a new life with the end of the one before."""
-    texts: list[str]
-    """The updates in words, and then the remarks."""
-
-
-def trimmed(update: Update) -> Update:
-    """Drop the unchanged items of a long list or set. Otherwise, a run would keep a copy of a log
-    for each of its entries.
-    """
-    old, new = update.old, update.new
-    if type(old) is not type(new) or type(old) not in (list, frozenset):
-        return update
-    if len(old) <= OUTLINE_ITEMS_MAX:
-        return update
-    return Update(update.path, *(update.rests if type(old) is list else (old - new, new - old)))
-
-
-class StateChange(NamedTuple):
-    """What a node knows about a slot from an event on: see `Recorder.state_of`."""
-
-    event: int
-    node: NodeId
-    slot: Slot | None
-    lines: tuple[Line, ...]
-
-
 STATUS: dict[State, str] = {
     "up": "", "failed": "ignores messages", "paused": "paused", "down": "down",
     "refused": "down: it refused to start again",
@@ -89,8 +53,11 @@ class Recorder:
     that this may have changed. It also runs the `checks`, which do not stop the run.
     """
 
+    has_attributes = False  # if it does, it collects `updates` and `remarks`
+
     def __init__(self, *, attention: Attention = NO_ATTENTION) -> None:
-        self.changes: list[StateChange] = []  # of the states of all nodes, in order
+        # From which event on a node knows what about a slot: see `state_of`.
+        self.changes: list[tuple[int, NodeId, Slot | None, tuple[Line, ...]]] = []
         # For each override, the number of the trace event at which it was used.
         self.used: dict[ChoiceKey, int] = {}
         self.calls = CallRecorder(attention)
@@ -98,11 +65,12 @@ class Recorder:
         self._suite: Suite | None = None
         self._machines: dict[NodeId, Machine] = {}
         self._states: defaultdict[NodeId, dict[Slot | None, tuple[Line, ...]]] = defaultdict(dict)
-        self.differences: list[AttributeChange] | None = None  # None: attributes are not compared
-        self.stalls: list[tuple[int, NodeId, ThreadState]] = []  # each with its event
+        self.updates: dict[HandlerCall, list[Update]] = {}  # also of steps that are not watched
+        self.remarks: dict[HandlerCall, list[str]] = {}  # on the files and threads of a `Program`
+        self.stalls: list[tuple[int, NodeId, ThreadState]] = []  # each with its time
         self.threads: dict[NodeId, list[ThreadState]] = {}  # after the node's last event
         self._status: dict[NodeId, str] = {}
-        self._since = self._since_us = 0
+        self._since = self._since_us = self._present = 0
         self.from_us = 0  # if it is later, nodes are asked only from then up to `judged_us`
         self.judged_us = inf  # the time of the violation
         self.judged_threads: dict[NodeId, list[ThreadState]] = {}
@@ -146,6 +114,7 @@ class Recorder:
         )
 
     def _on_event(self, event: TraceEvent) -> None:
+        self._present = event.index
         is_judged = self._since_us <= self.judged_us
         if event.time_us >= self.from_us and (is_judged or not self.from_us):
             for node, slot in self._touched:
@@ -179,4 +148,4 @@ class Recorder:
         states = self._states[node]
         if states.get(slot, ()) != lines:
             states[slot] = lines
-            self.changes.append(StateChange(self._since, node, slot, lines))
+            self.changes.append((self._since, node, slot, lines))

@@ -8,7 +8,7 @@ import pytest
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.report.explanation.explain import explanation_of
-from paxos_des.report.page import page
+from paxos_des.report.page import what_if
 from paxos_des.report.telling import tell
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure, fault_of
@@ -162,9 +162,10 @@ def test_a_page_with_too_many_rows_for_all_alternatives_has_those_of_the_rules(m
     faults = Fault(0, "pause", ("node-2",), 1_000), Fault(0, "cut", ("node-1", "node-0"))
     schedule = [injection(number, one.to_text()) for number, one in enumerate(faults, 1)]
     story = tell(run := simulate(scenario_with(), schedule=schedule))
-    monkeypatch.setattr(page, "ROWS_OF_ALTERNATIVES", len(story.rows))
+    monkeypatch.setattr(what_if, "ROWS_MAX", len(story.rows) // 2 + 1)
 
-    verdicts = {number: one.run.first_violation for number, one in page._alternatives(run, story)}
+    alternatives, _ = what_if.alternatives_of(run, story)
+    verdicts = {one.item.override: one.story.run.first_violation for one in alternatives}
 
     assert run.first_violation
     assert verdicts == {1: None}

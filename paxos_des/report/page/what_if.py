@@ -1,0 +1,163 @@
+"""The "what if not?" of a page: the same run without one override, or one fault of its scenario."""
+
+from contextlib import suppress
+from itertools import chain
+from typing import NamedTuple
+
+from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.overrides import is_loss_rule
+from paxos_des.cluster.run import Run
+from paxos_des.errors import InputError
+from paxos_des.node.runtime.commands import Slot
+from paxos_des.node.runtime.logs import describe_slot, slot_from_json
+from paxos_des.report.story.reader import Step
+from paxos_des.report.story.story import Story
+from paxos_des.report.telling import tell
+from paxos_des.report.timeline import TimelineEvent, first_difference
+from paxos_des.report.value_text import Text, as_json, describe_data, describe_name, format_value
+from paxos_des.report.wording import Entry
+from paxos_des.scenario.protocol.history import FORGOTTEN
+from paxos_des.scenario.scenario import pluralize
+from paxos_des.sim.describe import format_duration
+
+CAUSES_MAX = 40
+"""A run with more overrides and faults is not shrunk, so a single one rarely matters."""
+ROWS_MAX = 12_000
+"""Events of all alternatives together, which take several seconds. Loss rules get twice as many."""
+_PASSING_ROWS_MAX = 3_000
+
+
+class Alternative(NamedTuple):
+    """The `story` of a run `without` what an `item` of the original story describes."""
+
+    item: Step
+    without: str
+    story: Story
+
+
+def alternatives_of(run: Run, story: Story) -> tuple[list[Alternative], str]:
+    """Return the alternatives of a run, and a sentence on the faults that have none."""
+    items = {item.cause: item for item in story.steps if item.cause is not None}
+    count, size = len(run.overrides), len(story.rows)
+    if run.first_violation is None:
+        items = {number: item for number, item in items.items() if number < count}
+    if len(items) > CAUSES_MAX:
+        return [], f"“What if not?” needs a run with at most {CAUSES_MAX} overrides and faults."
+    rules = [number for number in items if number < count and is_loss_rule(run.overrides[number])]
+    faults = [number for number in reversed(items) if items[number].kind == "fault"]
+    found, rows = {}, 0
+    for number in dict.fromkeys((*rules, *faults, *items)):
+        has_room = rows + size <= 2 * ROWS_MAX and (number in rules or rows < ROWS_MAX)
+        if has_room and (run.first_violation or size <= _PASSING_ROWS_MAX):
+            with suppress(InputError):  # it is too long, or other keys need the fault
+                found[number] = _alternative(run, story, items[number], number)
+                rows += len(found[number].story.rows)
+    note = ""
+    if len(found) < len(items):
+        note = "This run is too long to offer “what if not?” for every override and fault."
+    elif run.first_violation and (run.seed is not None or run.scenario.failed_names):
+        note = "Random faults and failed nodes have no “what if not?”."
+    return [found[number] for number in sorted(found)], note
+
+
+def _alternative(run: Run, story: Story, item: Step, number: int) -> Alternative:
+    overrides, faults, scenario = list(run.overrides), list(run.scenario.faults), run.scenario
+    if number < len(overrides):
+        del overrides[number]
+    else:
+        del faults[number - len(overrides)]
+        scenario = scenario.derive(faults=[fault.to_dict() for fault in faults])
+    other = tell(run, overrides, 2 * story.rows[-1].at_us + 1, scenario=scenario)
+    if story.focus is not None and story.focus in other.slots:
+        other.focus = story.focus
+        other.reader.add_promises(story.focus, other.judged_row, ())
+    return Alternative(item, (*story.words.overrides, *story.words.faults)[number], other)
+
+
+def restored_row(alternative: Alternative, original: Story) -> int:
+    """Return the row of the message or timer that the missing override or fault had affected, or
+    else the next row of its node. Return -1 if the runs do not differ.
+    """
+    old, new = _without_nemesis(original), _without_nemesis(alternative.story)
+    place = first_difference(list(old.values()), list(new.values()))
+    if place < 0 or not (old and new):
+        return -1
+    item, later = alternative.item, list(new)[place:]
+    if item.override in original.delayed:  # in the original run, it may never arrive
+        message = original.delayed[item.override]
+        arrivals = (row for row, it in new.items() if _arrival(it) == message)
+        return next(arrivals, later[0])
+    if item.kind == "override" and item.at_us is not None:  # a timer that had never fired
+        return later[0]
+    affected = original.rows[item.row]
+    if affected.mark == "!" or item.at_us is not None:  # a fault shows in what it hits first
+        affected = list(old.values())[place]
+    node, subject = affected.entries[0]["node"], _subject(affected)
+    of_node = [row for row in later if new[row].entries[0]["node"] == node]
+    same = (row for row in of_node if _subject(new[row]) == subject)
+    return next(chain(same, of_node, later))
+
+
+def _without_nemesis(story: Story) -> dict[int, TimelineEvent]:
+    return {at: row for at, row in enumerate(story.rows) if row.entries[0]["event"] != "nemesis"}
+
+
+def _arrival(row: TimelineEvent) -> tuple[int | None, str]:
+    return row.entries[0].get("message_id"), row.entries[0]["node"]
+
+
+def _subject(row: TimelineEvent) -> list[object]:
+    return [row.entries[0].get(key) for key in ("peer", "sent_us", "message", "timer", "item")]
+
+
+def outcome(story: Story, failing: Story) -> Text:
+    """Return what becomes of the response or the slot of a violation in an alternative `story`."""
+    violation, overview = failing.run.first_violation, story.overview
+    assert violation is not None
+    evidence = (failing.entries[index] for index in sorted(violation.evidence))
+    responses = [entry for entry in evidence if entry["event"] == "complete"]
+    if responses and violation.check not in deadline_checks(failing.run.scenario):
+        return (_outcome_of_request(story, responses[-1]),)
+    slot = failing.violated_slot if failing.slot is None else failing.slot
+    if slot is not None:
+        return _outcome_of_slot(story, slot)
+    asked = pluralize(len(overview.exchanges), "request")
+    return (
+        (f", with {len(overview.answered_us)} of {asked} answered",) if overview.exchanges else ()
+    )
+
+
+def _outcome_of_request(story: Story, response: Entry) -> str:
+    same = (
+        it
+        for it in story.overview.exchanges
+        if it.request["command"][:2] == response["command"][:2]
+    )
+    exchange = next(same, None)  # it has the same client and number
+    request = describe_name((exchange.request if exchange else response)["command"])
+    if exchange is None or exchange.answer is None:
+        return f", but {request} has no response by {format_duration(story.overview.end_us)}"
+    new, old = describe_data(exchange.answer.get("result")), describe_data(response.get("result"))
+    return (
+        f": {request} still returns {new}"
+        if new == old
+        else f": {request} returns {new}, not {old}"
+    )
+
+
+def _outcome_of_slot(story: Story, slot: Slot) -> Text:
+    found: list[object] = []
+    for history in story.run._histories.values():
+        value = history[slot] if type(slot) is int and 0 <= slot < len(history) else None
+        if value not in (None, FORGOTTEN, *found):
+            found.append(value)
+    where = describe_slot(slot)
+    if len(found) == 1:
+        return f": everyone who learned {where} learned ", format_value(as_json(found[0]))
+    chosen = story.tables[slot].chosen if slot in story.tables else []
+    if chosen:
+        return ": ", format_value(chosen[0][2]), f" is chosen in {where}"
+    learned = (entry["slot"] for entry in story.entries if entry["event"] == "learn")
+    if found or slot in map(slot_from_json, learned):
+        return ()
+    return (f", but nothing is chosen in {where} by {format_duration(story.overview.end_us)}",)
