@@ -71,7 +71,7 @@ def test_each_event_opens_the_step_that_caused_it(seed, open_page, monkeypatch):
     events = page.evaluate(WALK)
 
     checked = 0
-    for (text, step), (following, _) in zip(events, [*events[1:], ("", 0)], strict=True):
+    for place, (text, step) in enumerate(events):
         named = [int(number) for number in re.findall(r"step[= ](\d+)", text)]
         if re.search("restarts|resumes|crashes|paused", text):
             continue
@@ -79,8 +79,10 @@ def test_each_event_opens_the_step_that_caused_it(seed, open_page, monkeypatch):
             assert STEPS[step - 1] == f"message {named.pop(0)}", text
         elif "timer" in text:
             assert STEPS[step - 1] == "timer", text
-        elif not named and "stores by" in following:  # the equal value precedes the numbered one
-            named = [int(re.search(r"step=(\d+)", following)[1])]
+        elif not named:  # an unchanged value: the node's next write says who has made both
+            node = re.search(r"· \S+: stores", text)[0]
+            following = next((it for it, _ in events[place + 1 :] if node in it), "")
+            named = [int(it) for it in re.findall(rf"{node} by = Note.step=(\d+)", following)]
         assert set(named) <= {step}, (text, step)
         checked += "stores same" in text
     assert checked > 20

@@ -9,10 +9,10 @@ from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.explanation.moments import COLUMNS, wrapped
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.selection import proves
-from paxos_des.report.story.changes import first_lines
 from paxos_des.report.story.reader import ROUNDS_MAX
 from paxos_des.report.story.slot_values import SlotValues
 from paxos_des.report.story.story import Story
+from paxos_des.report.value_text import first_lines
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 

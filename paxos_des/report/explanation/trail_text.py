@@ -10,8 +10,8 @@ from paxos_des.report.explanation.step_text import StepWriter, is_in_queue
 from paxos_des.report.explanation.vote_trail import VoteTrail, reports_before
 from paxos_des.report.snapshots import ABSENT, is_same, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
-from paxos_des.report.story.changes import first_lines
 from paxos_des.report.story.slot_values import SlotValues
+from paxos_des.report.value_text import first_lines
 from paxos_des.sim.events import SendEvent
 
 _OTHER_SLOTS_MAX = 4  # more would not fit on the line
