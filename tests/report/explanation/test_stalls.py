@@ -63,6 +63,12 @@ def shared(node):
     return event
 
 
+def in_closure(node):
+    event = node.env.event()
+    node.callbacks = {lambda: event.succeed(1)}
+    return event
+
+
 def leaked_lock(node):
     node.lock = simpy.Resource(node.env)
 
@@ -94,6 +100,7 @@ EVENTS = {
     "lost event": lambda node: node.env.event(),
     "attribute": attribute,
     "shared": shared,
+    "closure": in_closure,
     "leaked lock": leaked_lock,
     "filtered": filtered,
     "full": full,
