@@ -74,10 +74,16 @@ def _names(nodes: Sequence[NodeId]) -> str:
     return "".join(parts).removeprefix(", ")
 
 
-def table_lines(rows: Sequence[Sequence[str]]) -> list[str]:
+def used_columns(rows: Sequence[Sequence[str]]) -> list[Sequence[str]]:
+    """Return the rows without the columns that have only a heading."""
     columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
-    widths = [max(map(len, column)) for column in columns]
-    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in zip(*columns, strict=True)]
+    return list(zip(*columns, strict=True))
+
+
+def table_lines(rows: Sequence[Sequence[str]]) -> list[str]:
+    rows = used_columns(rows)
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
 
 
 def exchange_lines(stall: Stall, words: StepWords) -> Iterator[str]:

@@ -37,6 +37,7 @@ from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.explanation.step_list import whole_run
+from paxos_des.report.explanation.wait_table import used_columns
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
@@ -157,6 +158,7 @@ def _page_and_still(
         "title": escape(title),
         "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
         "diagnosis": escape(printable(" ".join(told.diagnosis))) if told else "",
+        "waits": _waits_html(told) if told and told.waits else "",
         "picture": picture,
         "foot": escape(printable(told.foot[0])) if told and told.foot else "",
     }
@@ -169,6 +171,15 @@ def still_of(picture: Picture, told: Explanation | None) -> str:
     """Return HTML that stands for the page in a notebook that runs no scripts."""
     text = told and f'<pre style="white-space: pre-wrap">{escape(told.with_next_step())}</pre>'
     return (text or "") + picture.image
+
+
+def _waits_html(told: Explanation) -> str:
+    rows = ""
+    for number, row in enumerate(used_columns(told.waits)):
+        tag = "td" if number else "th"
+        rows += f"<tr>{''.join(f'<{tag}>{escape(printable(cell))}</{tag}>' for cell in row)}</tr>"
+    exchanges = escape("\n".join(map(printable, told.exchanges)))
+    return f'<div id="waits" tabindex="0"><table>{rows}</table><p>{exchanges}</p></div>'
 
 
 def _code_of(name: str) -> str:
@@ -231,6 +242,8 @@ class _Encoder:
         runs = [self._run(story, whole_run(story))]
         if told is not None and told.moments and told.story is story:
             runs[0]["summary"] = self._summary(told, story)
+            if told.found and told.found.progress:
+                runs[0]["start"] = story.first_row_of(told.found.progress)
             if story.led:
                 rows_of_steps = (moment.row for moment in told.moments if moment.call)
                 runs[0]["led"] = deltas(sorted({*story.led, *rows_of_steps}))

@@ -1,6 +1,10 @@
 """The report of a stall: its table of waits, its last exchanges, and one round of its loops."""
 
+import json
+import re
+from base64 import b64decode
 from contextlib import suppress
+from gzip import decompress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -10,6 +14,7 @@ import simpy
 from paxos_des import Node, Scenario, simulate
 from paxos_des.report.explanation.explain import explanation_of
 from paxos_des.report.explanation.watching import attention_for_summary
+from paxos_des.report.page.page import page_of
 from paxos_des.report.telling import tell
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*longer than the horizon")
@@ -261,3 +266,12 @@ def test_a_stall_of_a_program_lists_its_threads(monkeypatch):
     row = row_of("thread _work", told)
 
     assert (row["line"], row["awaits"]) == ("threaded_desk.py:25", "waits for a queue")
+
+
+def test_the_page_has_the_table_and_opens_at_the_last_progress():
+    page = page_of(run_of(LeaksItsWindow, nodes=3))
+    (encoded,) = re.findall(r'<script id="data" type="[^"]*">([^<]*)</script>', page)
+    run = json.loads(decompress(b64decode(encoded)))["runs"][0]
+
+    assert "<td>node-0</td><td>lead.append</td>" in page
+    assert sum(run["time"][: run["start"] + 1]) == 50_000
