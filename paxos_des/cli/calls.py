@@ -33,9 +33,6 @@ def takes_scenario(command: str, params: dict[str, Any]) -> bool:
 def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     """Import the plugins and a command, and call it; with a name, for this scenario or file."""
     began_s = time.monotonic()
-    with importing():
-        from paxos_des.cli.outputs import checked_files  # noqa: PLC0415 - `--help` does without
-
     ignore, error, strict = (params.pop(key, ()) for key in ("ignore", "error", "strict"))
     reporter = current_reporter()
     reporter.policy = Policy.of(ignore, error, strict=bool(strict)).over(reporter.policy)
@@ -44,6 +41,8 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}
     with _output_of(params), verbosity(verbose=params.pop("verbose", False)):
         with importing():
+            from paxos_des.cli.outputs import checked_files  # noqa: PLC0415 - not for `--help`
+
             _name_protocol(command, params)
             function = getattr(import_module(f"{__package__}.{command}"), command)
         if command in _IN_REAL_TIME and params["max_seconds"] is not None:

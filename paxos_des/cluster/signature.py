@@ -43,7 +43,7 @@ class TraceSignature:
         self._steps[entry.node].append((entry.slot, sorted(entry.votes)))
 
     def _on_note(self, entry: EmitEvent) -> None:
-        self._note(entry.node, type(entry.what).__name__)
+        self._steps[entry.node].append(type(entry.what).__name__)
 
     def _on_crash(self, entry: CrashEvent) -> None:
         self._note(entry.node, None)

@@ -1,7 +1,6 @@
 """The *steps* of a run: what a node has handled, and a message that it sends because of that."""
 
 from collections.abc import Callable, Iterable
-from functools import partial
 
 import msgspec
 
@@ -33,16 +32,12 @@ def watch_steps(machines: Iterable[Machine], on_step: Callable[[SendStep], objec
         _watch(machine, on_step)
 
 
-class _NoOutbox:
-    cause: object = None
-
-
 def _watch(machine: Machine, on_step: Callable[[SendStep], object]) -> None:
     # A message that waits for the disk leaves when the node may have handled others.
-    send, output = machine.transmit, machine.outbox or _NoOutbox()
+    send, output = machine.transmit, machine.outbox or machine
 
     def transmit(source: NodeId, targets: tuple[NodeId, ...], message: object) -> None:
-        cause = output.cause
+        (cause,) = output.cause
         if type(cause) is SendEvent or type(cause) is DuplicateEvent:
             cause = cause.message
         elif type(cause) is not Timer:
@@ -50,5 +45,4 @@ def _watch(machine: Machine, on_step: Callable[[SendStep], object]) -> None:
         on_step(SendStep(source, cause, targets, message, machine.is_sending_early))
         send(source, targets, message)
 
-    machine.watch_inputs(partial(setattr, output, "cause"))
     machine.transmit = transmit

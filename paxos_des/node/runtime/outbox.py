@@ -9,6 +9,9 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+Cause = tuple[object]
+"""What a node has handled. Each step has a tuple of its own, even if a timer fires again."""
+
 
 class Outbox:
     """The output that waits for a disk. The disk says when writes begin and end, in their order.
@@ -21,14 +24,14 @@ class Outbox:
         self.is_pending = False  # new output has to wait
         self.is_closed = False
         self.sent_us = -1  # when a message last left without waiting
-        self.cause: object = None  # of the present output, if somebody watches the node's steps
+        self.cause: Cause = (None,)  # of the present output
         self.holds = 0  # calls of `hold`
         self._notices = 0  # calls of `notify` that still wait
         self._begun = 0
         self._durable = 0
         # In order: for how many writes it waits, the function that outputs it, its arguments, and
         # its cause.
-        self._waiting: deque[tuple[int, Callable[..., object], tuple[Any, ...], object]] = deque()
+        self._waiting: deque[tuple[int, Callable[..., object], tuple[Any, ...], Cause]] = deque()
 
     @property
     def released(self) -> int:
