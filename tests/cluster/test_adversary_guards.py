@@ -189,8 +189,20 @@ def test_a_search_tells_if_its_bug_needs_state_from_earlier_runs(mine, name):
 
     assert report.verdict == "violated"
     assert (report.difference is not None) == (name == "counts")
+    assert ("--adversary" in report.command(report.bugs[0])) == (name != "counts")
     header = Path("found/journal.jsonl").read_text(encoding="utf-8").splitlines()[0]
     assert json.loads(header)["adversary"] == f"mine.py:{name}"
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_the_commands_of_a_bug_do_not_rely_on_an_adversary_that_keeps_state(mine):
+    command = "fuzz", "mine.py", "--adversary", f"{mine}:counts", "--seeds=4", "-x", "--jobs=1"
+
+    _, printed, _ = in_process(*command, "--out=found", *OPTIONS)
+
+    [words] = (line.split()[2:] for line in printed.splitlines() if line.startswith("unshrunk"))
+    assert "--adversary" not in words
+    assert in_process(*words)[0] == 1
 
 
 @pytest.mark.unbudgeted("fixed bug")
