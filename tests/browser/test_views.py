@@ -26,7 +26,7 @@ def test_what_if_not_shows_the_run_without_an_override(open_page: Callable[..., 
 
     expect(page.locator("h1")).to_contain_text("Without: ")
     expect(page.locator("#head")).to_contain_text("agreement holds here")
-    expect(page.locator("#steps .here")).to_contain_text("this run differs from")
+    expect(page.locator("#steps li", has_text="this run differs from")).to_be_in_viewport()
 
     page.locator("#original").click()
 

@@ -16,7 +16,7 @@ from ticket_office import CarefulOffice, Office
 from paxos_des import Program, simulate
 from paxos_des.hosting.network.payloads import content_in_words, values_in
 from paxos_des.hosting.network.stream_reader import StreamReader
-from paxos_des.report.explanation.step_list import whole_run
+from paxos_des.report.explanation.step_list import listed_steps
 from paxos_des.report.page.page import page_of, tell
 from paxos_des.search.failures import Failure
 
@@ -126,7 +126,7 @@ def test_an_override_of_the_disk_names_the_change(failure):
 
 def test_the_page_has_the_words_but_not_their_markup(failure):
     run = failure.replay()
-    steps = "\n".join("".join(step.text) for step in whole_run(tell(run)))
+    steps = "\n".join("".join(step.text) for step in listed_steps(tell(run)))
     assert "sends 200 OK to node-1" in steps
     assert 'append 7 bytes to /node/log: "ticket\\n"\nfsync /node/log' in steps
     assert "</script><b>" in steps

@@ -12,7 +12,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from sizes import sized
 
 from paxos_des import Scenario, simulate
-from paxos_des.report.explanation.step_list import whole_run
+from paxos_des.report.explanation.step_list import listed_steps
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import tell
 from paxos_des.search.failures import Failure
@@ -73,7 +73,7 @@ def test_a_page_and_the_text_of_a_failure_tell_a_stall():
     run, thread = stalled(), f"thread on_request ({RACE} in issue)"
     assert (run.verdict, stalled(careful=1).verdict) == ("violated", "ok")
     story = tell(run)
-    lines = [line for step in whole_run(story) for line in "".join(step.text).splitlines()]
+    lines = [line for step in listed_steps(story) for line in "".join(step.text).splitlines()]
     start = f"stall the thread on_request before {RACE} for 1 ms: node-0"
     assert lines.index(start) < lines.index(f"{thread} continues")
     assert any(f"{thread} is stalled" in state for state in states_of(story))

@@ -14,7 +14,7 @@ from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.differences import describe_update, updates_between
-from paxos_des.report.explanation.step_list import whole_run
+from paxos_des.report.explanation.step_list import listed_steps
 from paxos_des.report.page.page import tell
 from paxos_des.report.snapshots import snapshot_of
 from paxos_des.report.wording import Wording
@@ -38,7 +38,7 @@ def test_steps_show_changes_lost_state_and_the_sides_of_a_partition():
         {"at": "20ms", "partition": [["node-1"], ["node-0", "node-2"]], "duration": "5ms"},
     ]
     run = simulate(Scenario(protocol=Forgetful, nodes=3, delay="1ms", faults=faults, horizon="1s"))
-    text = "\n".join("".join(step.text) for step in whole_run(tell(run)))
+    text = "\n".join("".join(step.text) for step in listed_steps(tell(run)))
 
     assert "node-0 ← itself  Hello(number=7)" in text
     assert "changed since its crash:\nvote: 7 → None" in text
@@ -79,7 +79,7 @@ def test_a_message_that_waits_for_a_write_has_a_step():
 
     run = simulate(Scenario(protocol=Stores, nodes=2, requests=0, fsync="1ms", stop_when="horizon"))
 
-    steps = ["".join(step.text) for step in whole_run(tell(run))]
+    steps = ["".join(step.text) for step in listed_steps(tell(run))]
     assert any(
         step.endswith("storage['vote'] = 7\nsends Hello(number=8) to node-1") for step in steps
     )

@@ -14,7 +14,7 @@ from paxos_des.sim.events import ErrorEvent
 _FRAMES = 3  # of a traceback, the innermost ones
 
 
-def whole_run(story: Story) -> list[Step]:
+def listed_steps(story: Story) -> list[Step]:
     """Return the items of a story, with the steps and the requests of a custom protocol."""
     items = list(story.steps)
     if story.has_attributes:

@@ -7,7 +7,7 @@ function drawHeader() {
   byId("cause").hidden = run.first === null;
   if (run.first !== null) byId("first-broken").replaceChildren(...words(run.first[1]));
   byId("alternative").hidden = !view.run;
-  for (const id of ["repeat", "diagnosis", "waits"]) byId(id)?.toggleAttribute("hidden", view.run > 0);
+  for (const id of ["repeat", "diagnosis", "waits", "no-what-if"]) byId(id)?.toggleAttribute("hidden", view.run > 0);
 }
 
 function drawNow() {

@@ -17,7 +17,7 @@ hold a lot of data. For the rest, it gives the `show --step` command.
 
 import re
 from base64 import b64encode
-from bisect import insort
+from bisect import insort, insort_left
 from collections.abc import Callable, Iterator, Sequence
 from gzip import compress
 from html import escape
@@ -36,7 +36,7 @@ from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
-from paxos_des.report.explanation.step_list import whole_run
+from paxos_des.report.explanation.step_list import listed_steps
 from paxos_des.report.explanation.wait_table import used_columns
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
@@ -239,7 +239,7 @@ class _Encoder:
         )
         view = view_of(scenario)
         self.links = {other.item.cause: number for number, other in enumerate(others, 1)}
-        runs = [self._run(story, whole_run(story))]
+        runs = [self._run(story, listed_steps(story))]
         if told is not None and told.moments and told.story is story:
             runs[0]["summary"] = self._summary(told, story)
             if told.found and told.found.progress:
@@ -269,10 +269,10 @@ class _Encoder:
 
     def _alternative(self, alternative: Alternative, original: Story) -> dict[str, Any]:
         story, row = alternative.story, restored_row(alternative, original)
-        steps, violation = whole_run(story), original.run.first_violation
+        steps, violation = listed_steps(story), original.run.first_violation
         if row >= 0:
             note = Step(row, "event", ("Here, this run differs from the original one",))
-            insort(steps, note, key=lambda step: step.row)
+            insort_left(steps, note, key=lambda step: step.row)
         run = self._run(story, steps) | {"without": alternative.without}
         if row < 0:
             return run | {"head": self.text(("This changes nothing.",))}
@@ -322,8 +322,10 @@ class _Encoder:
         highlighted lines of each. A violation gets its own item unless it happens in one of them.
         """
         violations = {step.row: step for step in story.steps if step.kind.endswith("broken")}
-        overrides = {step.override: step for step in story.steps if step.override is not None}
-        causes = {step.row: step.cause for step in story.steps if step.kind == "fault"}
+        overrides = {step.override: step for step in story.steps}
+        causes = {
+            it.row: it.cause for it in story.steps if it.cause is not None and it.override is None
+        }
         items: list[list[Any]] = []
         for moment in told.moments:
             kind, number = ("call", moment.call.number) if moment.call else ("fault", 0)
