@@ -2,6 +2,7 @@
 
 import gc
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from itertools import compress, repeat
 from operator import call, is_not
@@ -17,7 +18,7 @@ def live_objects(generation: int | None = None) -> list[Any]:
     """
     every: list[Any] = []
     found: list[Any] = []
-    steps = (
+    steps: tuple[Callable[[], object], ...] = (
         partial(next, map(every.extend, map(gc.get_objects, [generation]))),
         partial(found.extend, compress(every, map(is_not, map(type, every), repeat(tuple)))),
         every.clear,
