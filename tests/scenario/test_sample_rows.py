@@ -236,3 +236,16 @@ def test_two_tables_with_different_titles_are_refused(read):
 )
 def test_a_list_may_be_in_brackets_or_on_one_line(read, text):
     assert read(text, unit="ms", measured="one-way") == (10_500, 20_000, 30_000)
+
+
+@pytest.mark.parametrize(
+    ("heading", "labels"),
+    [
+        ("id", [f"{number:x}" for number in range(5, 14)]),
+        ("elapsed", [*(f"{number}s" for number in range(20, 60, 5)), "1m0s"]),
+        ("file", [f"part{number}.tar.gz" for number in range(9)]),
+        ("from,to", ["a,b", "b,a", "a,b"] * 3),
+    ],
+)
+def test_ids_times_files_and_directions_are_neither_summaries_nor_hosts(read, heading, labels):
+    assert read(log(f"{heading},rtt_ms", numbers=labels)) == DELAYS_US

@@ -16,7 +16,7 @@ from paxos_des.scenario.measured.cells import is_time, says_round_trip, unit_in
 from paxos_des.scenario.sample_keys import SampleKeys
 
 WEIGHTS = {
-    "percentile": "percentile, percentiles, quantile, quantiles, pctl",
+    "percentile": "percentile, percentiles, quantile, quantiles, pctl, percentage served",
     "count": "count, frequency, weight, freq, cnt, hits, samples, pings, syncs, fsyncs, "
     "occurrences, observations, n samples, num samples, number of samples, bin count, "
     "bucket count, event count, latency count, request count, sample count",

@@ -16,6 +16,8 @@ _PLACE = re.compile(r"(?:\w+ )?(?:region|zone|site|city|location|dc|datacenter)"
 _ADDRESS = re.compile(
     r"\d+(\.\d+){3}(:\d+)?$|[\da-f:]+::|\S+\.(com|net|org|example|lan|\w+\.[a-z]{2})$"
 )
+_ID_OR_TIME = re.compile(r"(?i)(0x)?[\da-f][\da-f-]*|\d([\d.,:/ -]|[a-z]{1,2}(?![a-z]))*")
+"""Such a label is no summary, although its form may differ from the others: `1f`, `1m0s`."""
 _STATUS = re.compile(r"\b(status|outcome|success|ok|reachable)( code)?$")
 _FAILURE = r"timed?.?out|lost|dropped|fail(ed|ure)?|error|no (reply|answer|response)|unreachable"
 _FAILED = re.compile(
@@ -29,6 +31,7 @@ _FAILED = re.compile(
 def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
     """Return the lines of failed probes. Refuse summaries, two hosts, and an unknown status."""
     lines: set[int] = set()
+    hosts: list[list[str]] = []
     for column in table.columns:
         if column.at not in others or not column.varies or column.kind == "percentile":
             continue
@@ -36,9 +39,9 @@ def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
         counts = Counter(map(str.lower, column.cells))
         is_host = _HOST.fullmatch(column.words) and (column.integers or not column.has_numbers)
         is_place = _PLACE.fullmatch(column.words) and len(counts) < len(column.cells)
-        if is_host or is_place or all(map(_ADDRESS.match, filter(None, counts))):
-            hosts = {_host_in(fold_name(cell)) for cell in counts if cell}
-            require_one_host(hosts, table.where)
+        is_address = "file" not in column.words and all(map(_ADDRESS.match, filter(None, counts)))
+        if is_host or is_place or is_address:
+            hosts.append([_host_in(fold_name(cell)) for cell in column.cells])
         failed = {cell for cell in counts if _FAILED.fullmatch(f"{column.words}={cell}")}
         is_flag = counts.keys() == {"0", "1"} and re.fullmatch(_FAILURE, column.words)
         if is_flag or _STATUS.search(column.words) or 2 * counts["ok"] >= len(column.cells):
@@ -48,6 +51,9 @@ def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
                 parse.reject(table.where, sorted(rest), f"one status in {column.name}: {advice}")
         if failed:
             lines |= {row.line for row in table.body if row.at(column.at).lower() in failed}
+    if len({frozenset(ends) for ends in zip(*hosts, strict=True)}) > 1:  # in either direction
+        for cells in hosts:
+            require_one_host(set(filter(None, cells)), table.where)
     return lines
 
 
@@ -73,6 +79,7 @@ def _require_no_summary(table: SampleTable, column: SampleColumn) -> None:
     is_label = usual and not column.kind and (not column.at or column.marks_rows)
     for name, count in counts.items():  # in a log, operations such as `max` and `sum` repeat
         is_odd = is_label and (name == last or name[:1].isalpha()) and _form(name) != usual
+        is_odd = is_odd and not _ID_OR_TIME.fullmatch(name)
         is_outlier = is_label and name == last and len(counts) == 2 and usual == "a"  # noqa: PLR2004
         is_doubtful = count == 1 and (is_odd or is_outlier or STATISTIC.fullmatch(name))
         is_certain = (is_odd and usual[0] == "0") or name.lower() in ("total", "average")
