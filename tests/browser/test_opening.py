@@ -84,7 +84,12 @@ def test_the_page_of_a_mutant_opens_at_the_violation(
     page = open_page((site / "runs" / f"{name}.html").read_text(encoding="utf-8"))
 
     assert "is violated" in str(page.locator("#head").text_content())
-    assert "broken" in str(page.locator("#steps .here").get_attribute("class"))
+    here, is_stall = page.locator("#steps .here"), page.locator("#waits").is_visible()
+    assert is_stall == ("liveness" in str(page.locator("#head").text_content()))
+    if is_stall and page.locator("#steps", has_text="last progress").count():
+        assert "last progress" in str(here.text_content())
+    else:
+        assert "broken" in str(here.get_attribute("class"))
     choose_everything(page)
 
 
