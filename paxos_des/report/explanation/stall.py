@@ -15,7 +15,7 @@ from paxos_des.report.differences import overlap
 from paxos_des.report.explanation.subject import Subject
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.steps.handler_calls import OTHER, RESTART, START, HandlerCall, HeldOutput
-from paxos_des.report.steps.waits import Wait
+from paxos_des.report.steps.waits import ProcessWait
 from paxos_des.report.story.story import Story
 from paxos_des.sim.events import OUTSIDE_CORE, SendEvent
 from paxos_des.sim.node_env.timeouts import TIMER_SUFFIX
@@ -30,7 +30,7 @@ _Question = tuple[HandlerCall, list[SendEvent]]
 
 class _Suspect(NamedTuple):
     rank: tuple[int, ...]
-    place: str
+    wait: ProcessWait
     question: _Question | None
     steps: list[HandlerCall]
 
@@ -48,6 +48,7 @@ class Stall:
         self._routine = {_path_of(call) for call in calls if call.number <= self._first}
         groups = _repeated_groups(self.since)
         self.counts = {call: len(group) for group in groups for call in group if call.is_watched}
+        self._resent = {(it.node, type(sent.message)) for it in self.counts for sent in it.sent}
         self.end_us = judged_us(story.run)
         start_us = self.progress.at_us if self.progress else 0
         if 0 < (deadline_us := story.run.scenario.liveness_deadline_us or 0) <= self.end_us:
@@ -57,10 +58,10 @@ class Stall:
         left = (entry for entry in story.entries if entry.get("action") == OUTSIDE_CORE)
         self.harmed = {entry["node"]: entry["detail"] for entry in left}  # such as "mute"
         self.round = self._one_round(groups)
-        self.questions: dict[HandlerCall, list[SendEvent]] = {}  # the last of blocked processes
+        self.questions: list[tuple[ProcessWait, HandlerCall, list[SendEvent]]] = []
         self.blocking = self._of_waiting()
 
-    def is_blocked(self, wait: Wait) -> bool:
+    def is_blocked(self, wait: ProcessWait) -> bool:
         """Return whether a process has not run in the second half of the stall."""
         return bool(wait.steps) and wait.steps[-1].at_us <= self.middle_us
 
@@ -110,8 +111,8 @@ class Stall:
         candidates = [self._suspect(wait) for wait in self.waits if wait.steps]
         for one in sorted(candidates, key=attrgetter("rank"), reverse=True):
             if one.steps and len(suspects) < _WAITING_MAX:
-                suspects.setdefault(one.place, one)
-        self.questions = dict(one.question for one in suspects.values() if one.question)
+                suspects.setdefault(one.wait.line or one.wait.node, one)
+        self.questions = [(one.wait, *one.question) for one in suspects.values() if one.question]
         queuing = {call.node for call in self.round if call.kept}
         ends = [wait.arrivals[0] for wait in self.waits if wait.has_ended]
         ends = [call for call in ends if call.number >= self._first or call.node in queuing]
@@ -119,24 +120,28 @@ class Stall:
         steps += sorted(ends, key=attrgetter("number"))[-1:]
         return _distinct(step for step in steps if step.is_watched)
 
-    def _suspect(self, wait: Wait) -> _Suspect:
-        """Rank a wait. A question before the last progress counts only if a message is lost."""
+    def _suspect(self, wait: ProcessWait) -> _Suspect:
+        """Rank a wait. Its question counts if it follows the last progress and the process is
+        still at it, or if a message of it is lost.
+        """
         question, last = self._last_question(wait), wait.steps[-1]
         effects = list(self._effects(*question)) if question else []
         is_task = wait.steps[0].kind not in (START, RESTART)  # rather than a server's loop
-        has_lost = is_task and any(map(self._loses, effects))
-        if question and question[0].number < self._first and not has_lost:
-            question, effects = None, []
+        has_lost, is_blocked = any(map(self._loses, effects)), self.is_blocked(wait)
+        is_recent = question is not None and question[0].number >= self._first
+        is_open = is_recent and (is_blocked or is_task)
+        if not (is_open or (has_lost and (is_recent or is_task))):
+            question, effects, has_lost = None, [], False
         steps = effects[:1] + [step for step in effects if not step.sent]
         is_idle = last.kind == START or (last.sent and not _questions(last))
-        if self.is_blocked(wait) and last.number >= self._first and not is_idle:
+        if is_blocked and last.number >= self._first and not is_idle:
             steps.insert(0, last)
         rank = wait.node not in self.harmed, has_lost, bool(question), last.number
-        return _Suspect(rank, wait.line or wait.node, question, steps)
+        return _Suspect(rank, wait, question, steps)
 
-    def _last_question(self, wait: Wait) -> _Question | None:
+    def _last_question(self, wait: ProcessWait) -> _Question | None:
         """Return the last step in which a process sent messages other than responses, and these,
-        unless it is still sending. If the code of a step is unknown, all its messages count.
+        unless it runs and they repeat. If the code of a step is unknown, all its messages count.
         """
         for step in reversed(wait.steps):
             asked = _questions(step)
@@ -146,7 +151,9 @@ class Stall:
                 events = {id(it.event if type(it) is HeldOutput else it) for it in outputs}
                 asked = [sent for sent in asked if id(sent) in events]
             if asked:
-                return (step, asked) if step.at_us <= self.middle_us else None
+                is_resent = (wait.node, type(asked[-1].message)) in self._resent
+                is_over = step.at_us <= self.middle_us and not is_resent
+                return (step, asked) if is_over or self.is_blocked(wait) else None
         return None
 
     def _effects(self, first: HandlerCall, sent: Sequence[SendEvent] = ()) -> Iterator[HandlerCall]:

@@ -7,7 +7,7 @@ from math import inf
 from paxos_des.names import NodeId, group_of, index_of
 from paxos_des.report.explanation.stall import REPEATS_MIN, Stall
 from paxos_des.report.explanation.step_words import StepWords
-from paxos_des.report.steps.waits import INBOX, Wait
+from paxos_des.report.steps.waits import INBOX, ProcessWait
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import SendEvent
 
@@ -16,7 +16,7 @@ _ROWS_MAX, _MESSAGE_SIZE = 20, 140
 
 def wait_rows(stall: Stall) -> list[Sequence[str]]:
     """Return the headings, and a row for each group of waits that differ only in their times."""
-    groups = defaultdict[tuple[object, ...], list[Wait]](list)
+    groups = defaultdict[tuple[object, ...], list[ProcessWait]](list)
     queuing = {call.node for call in stall.since if call.kept}
     for wait in (it for it in stall.waits if it.process != INBOX or it.node in queuing):
         is_soon = wait.timer_us - stall.end_us < stall.end_us - stall.middle_us
@@ -31,16 +31,16 @@ def wait_rows(stall: Stall) -> list[Sequence[str]]:
     return rows and [(title, "process", "line", "since", "timer", "waits for"), *rows]
 
 
-def _rank(waits: list[Wait]) -> tuple[int, ...]:
+def _rank(waits: list[ProcessWait]) -> tuple[int, ...]:
     """Put processes before timers and those that have ended, and then what few nodes do."""
     return waits[0].has_ended, not waits[0].line, len({wait.node for wait in waits})
 
 
-def _is_looping(wait: Wait, stall: Stall) -> bool:
+def _is_looping(wait: ProcessWait, stall: Stall) -> bool:
     return len(wait.arrivals) >= REPEATS_MIN and not stall.is_blocked(wait)
 
 
-def _row(waits: list[Wait], stall: Stall) -> Sequence[str]:
+def _row(waits: list[ProcessWait], stall: Stall) -> Sequence[str]:
     first, nodes = waits[0], [wait.node for wait in waits]
     is_looping = _is_looping(first, stall)
     since = _latest({it.arrivals[0 if is_looping else -1].at_us for it in waits if it.arrivals})
@@ -88,12 +88,10 @@ def table_lines(rows: Sequence[Sequence[str]]) -> list[str]:
 
 def exchange_lines(stall: Stall, words: StepWords) -> Iterator[str]:
     """Yield the last message of each blocked process, and what became of each copy."""
-    for call, asked in stall.questions.items():
-        kind = words.kind(asked[-1])
-        yield (
-            f"{call.node} last sent {words.message(asked[-1], _MESSAGE_SIZE)} in #{call.number}, "
-            f"at {format_duration(call.at_us)}:"
-        )
+    for wait, call, asked in stall.questions:
+        kind, message = words.kind(asked[-1]), words.message(asked[-1], _MESSAGE_SIZE)
+        sender = f"{wait.node}'s {wait.process}" if wait.line else wait.node
+        yield f"{sender} last sent {message} in #{call.number}, at {format_duration(call.at_us)}:"
         fates = defaultdict[str, list[NodeId]](list)
         for sent in (one for one in asked if words.kind(one) == kind):
             for node in sent.to:

@@ -242,7 +242,7 @@ class _Encoder:
         runs = [self._run(story, listed_steps(story))]
         if told is not None and told.moments and told.story is story:
             runs[0]["summary"] = self._summary(told, story)
-            if told.found and told.found.progress:
+            if told.waits and told.found and told.found.progress:
                 runs[0]["start"] = story.first_row_of(told.found.progress)
             if story.led:
                 rows_of_steps = (moment.row for moment in told.moments if moment.call)

@@ -157,7 +157,7 @@ def test_a_stall_shows_the_condition_because_of_which_a_timer_does_nothing():
     assert re.search(r"'acceptor-2'.*#212.*\n.*or not replies` is false: .*#207", steps[967])
     assert "replies['acceptor-2'] = " in steps[212]
     assert "requests.items[14] = " in steps[953]
-    assert told.exchanges[0].startswith("leader-0 last sent Accept(")
+    assert told.exchanges[0].startswith("leader-0's leader.append.ask_majority last sent Accept(")
     assert len(told.lines()) <= 60
 
 

@@ -203,6 +203,7 @@ class LeaksItsWindow(Node):
     def lead(self):
         yield self.env.timeout(0.05)
         self.learned(0, "x")
+        self.send(self.peers, Ask(1))
         first = self.env.process(self.append())
         yield self.env.timeout(0.005)
         first.interrupt()
@@ -232,6 +233,7 @@ def test_a_livelock_shows_one_round_of_each_loop_and_what_set_its_condition():
     assert "in_flight: 0 → 1" in before
     assert row_of("append", told)["since"] == "55 ms"  # when it was interrupted
     assert "process append ends" in before
+    assert not told.exchanges  # the Ask of `lead` is not the node's last
 
 
 class StartsOver(Node):
