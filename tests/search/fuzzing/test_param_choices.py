@@ -115,3 +115,14 @@ def test_wrong_choices_are_refused(choices):
 
     with pytest.raises(ScenarioError, match=r"Wrong\.param_choices"):
         fuzz(protocol=wrong, seeds=1, **FIND)
+
+
+def test_a_failure_with_other_params_is_not_blamed_on_its_cluster_size():
+    class NeedsBoth(Pinger):
+        def on_message(self, sender, message):
+            is_wrong = self.params["window"] == 1 and len(self.nodes) != 3
+            self.learned(0, sender if is_wrong else message)
+
+    report = fuzz(protocol=NeedsBoth, seeds=200, **FIND)
+
+    assert (report.verdict, report.size_advice) == ("violated", None)
