@@ -6,6 +6,7 @@ from html import escape
 import pytest
 from browser.runs import cached_page_of, of_mutant, of_preset
 from playwright.sync_api import expect
+from report.shrunk_runs import shrunk_run
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.report.page.opened_steps import OPENED_MAX
@@ -118,3 +119,14 @@ def test_links_work_in_the_frame_of_a_notebook(open_page):
     expect(inner.locator("#cause-of-step a").first).to_have_text(number)
     inner.locator("#next").click()
     expect(inner.locator("#steps")).to_be_attached()
+
+
+def test_a_step_marks_the_lines_that_the_summary_quotes_and_scrolls_to_them(open_page):
+    run = shrunk_run("starter-lowest-vote")
+    page = open_page(cached_page_of(run))
+    page.locator("#steps .call", has_text="highest = min(").locator(".step").click()
+
+    expect(page.locator("#listing .quoted", has_text="highest = min(")).to_be_in_viewport()
+    assert page.locator("#listing").evaluate("listing => listing.scrollTop") > 0
+    marked = page.locator("#listing .quoted .number").all_text_contents()
+    assert set(marked) <= set(re.findall(r"`.*\.py:(\d+)\)", run.explain()))

@@ -3,12 +3,11 @@
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from paxos_des.report.steps.handler_calls import HeldOutput
+from paxos_des.report.steps.conditions import output_indexes
 from paxos_des.report.steps.statements import Statement
 from paxos_des.report.steps.tracer import FunctionCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
-from paxos_des.sim.events import TraceEvent
 
 _Stack = tuple[Statement, ...]
 """The statements that are running, innermost first."""
@@ -51,8 +50,5 @@ def _outputs_of(calls: Sequence[FunctionCall], callers: _Stack) -> Iterator[tupl
     for call in calls:
         for line in call.lines:
             stack = line.statement, *callers
-            for output in line.outputs:
-                event = output.event if type(output) is HeldOutput else output
-                if isinstance(event, TraceEvent):
-                    yield event.index, stack
+            yield from ((index, stack) for index in output_indexes(line))
             yield from _outputs_of(line.calls, stack)

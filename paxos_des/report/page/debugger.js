@@ -35,7 +35,10 @@ function drawStep() {
   const [heading, ...code] = page.steps.opened[view.step]?.map((by) => page.steps.lines[line += by]) ?? [];
   byId("cause-of-step").replaceChildren(...(heading ? heading[3].map(linked) : withoutCode(view.step)));
   byId("listing").replaceChildren(...code.map(drawLine));
+  const quoted = (page.steps.quoted[view.step] ?? []).map((at) => byId("listing").children[at - 1]);
+  for (const row of quoted) Object.assign(row, { title: "The summary quotes this line." }).classList.add("quoted");
   byId("listing").scrollTop = 0;
+  if (quoted.length) byId("listing").scrollTop = quoted[0].offsetTop - byId("listing").offsetTop - byId("listing").clientHeight / 4;
   if (hadFocus) byId(code.length ? "listing" : "diagram").focus({ preventScroll: true });
 }
 

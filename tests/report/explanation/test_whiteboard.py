@@ -65,6 +65,7 @@ def test_without_reports_each_counted_promise_has_the_vote_of_its_sender():
     held = [re.search(r"has votes\[0\] = (Accept\(.*?\))", step)[1] for step in promises]
 
     assert held == ["Accept(ballot=5, slot=0, value=B)", "Accept(ballot=7, slot=0, value=A)"]
+    promises = [re.sub(r"(?m)^`.*", "", step) for step in promises]  # a quote may have it too
     assert all(step.count(vote) == 2 for step, vote in zip(promises, held, strict=True))
 
 
