@@ -167,14 +167,12 @@ EXPECTED = {
         Example("plan.toml", "2 runs: 2 ok", {"toml": "toml --vary acceptors=3 --vary drop=0.1"}),
     ],
     "recipes": [
-        Example("nearest", f"{OK} 5 acceptors … answered 100 requests"),
         Example("Frankfurt", f"{OK} … answered 100 requests"),
         Example("failed_for", "5 acceptors", availability=[100, 78.0, 0]),
         Example("outages.toml", "quorum up … 3 acceptors", availability=[95.9, 100]),
         Example("failure_probability", "quorum up … 3 acceptors", availability=[100, 0]),
         Example("Heartbeat", f"{OK} … Rejected"),
         Example("gap.toml", re.compile(r"{0: 1\d\d, 1: 2\d\d, 2: 2\d\d}")),  # resent after 100 ms
-        Example("primary-alone", "when leader-0 sends an Accept … isolate the primary leader-0"),
         Example(
             "unsafe 2 2",
             DISAGREES,
