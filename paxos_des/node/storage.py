@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Self, SupportsIndex, cast
 
 from paxos_des.errors import call_for_user, mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.values import copy_of
-from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import is_constant
 
 if TYPE_CHECKING:
@@ -243,7 +242,7 @@ class Storage(StoredMap):
 
     def _store(self, new: dict[str, Any]) -> None:
         for name, value in new.items():
-            if type(value) not in SCALARS:
+            if not is_constant(value):
                 new[name] = copy_of(value, f"storage[{name!r}]")
         changes = []
         for name, value in new.items():
