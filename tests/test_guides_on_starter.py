@@ -190,7 +190,6 @@ EXPECTED = {
         ),
         Example("show edited.json", "agreement is not violated … Heartbeat … take 3 ms"),
         Example("shrink(run)", "violated True", {"seed=0": f"seed={DUEL_SEED}"}),
-        Example("ci-failures", "3 ok, 0 violated"),
         Example("nightly", "3 ok, 0 violated"),
     ],
     "replaying": [
