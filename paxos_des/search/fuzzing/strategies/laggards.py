@@ -2,22 +2,33 @@
 
 The *laggards* hear nothing while the others take snapshots and discard their logs. Just before they
 could catch up, another member of their group fails permanently. Random faults are rarely so close.
+
+In other runs, the laggards are down instead, and then restart several times while they catch up.
+Only afterwards does the other member fail, so that the cluster depends on them.
 """
 
+from collections.abc import Iterator
 from contextlib import suppress
+from math import ceil
 from typing import Any
 
+from paxos_des.cluster.cluster import declares_recovery
 from paxos_des.cluster.faults.lasting_faults import spared_together
 from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
 from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.variation import step_kinds
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Random
+from paxos_des.sim.delays import median_us
 
 HURRY = 4
 """Clients retry this many times sooner, because they have to find the nodes that are ahead."""
+RESTARTS_ONE_IN = 3
+FIRST_UPTIME_DELAYS, UPTIME_GROWTH = 2, 1.4
+"""A laggard stays up for a round trip, and then longer each time, to interrupt each stage."""
 
 
 def may_lag(lasting: Scenario) -> bool:
@@ -29,10 +40,11 @@ def with_laggards(lasting: Scenario, seed: int) -> Scenario | None:
     nemesis, servers, random = lasting.nemesis, lasting.roles.servers, Random(seed, "laggards")
     assert nemesis is not None, lasting.name
     order = random.shuffled(servers)
+    has_restarts = _may_restart(lasting) and Random(seed, "restarts").chance(RESTARTS_ONE_IN)
     # Just one node of a group may be ahead if other groups do the voting. Mostly, clients ask it.
     asked = [name for name in order if name in lasting.names_asked] or order
     lone = random.choice((asked[0], asked[0], asked[0], order[-1], ""))
-    alone_in = group_of(lone) if lone and len(lasting.groups) > 1 else None
+    alone_in = group_of(lone) if lone and len(lasting.groups) > 1 and not has_restarts else None
     laggards = [name for name in order if group_of(name) == alone_in and name != lone]
     laggards += spared_together(lasting, [name for name in order if group_of(name) != alone_in])
     ahead = {group_of(name): name for name in order if name not in laggards}
@@ -44,12 +56,32 @@ def with_laggards(lasting: Scenario, seed: int) -> Scenario | None:
     end_us = min(at_us + lasts_us, nemesis.until_us)
     if not (laggards and lost and at_us < end_us):
         return None
-    sides = tuple(sorted(laggards)), tuple(name for name in servers if name not in laggards)
-    faults = [Fault(at_us, "partition", groups=sides, duration_us=end_us - at_us)]
+    if has_restarts:
+        outages = [(at_us, end_us - at_us), *_restarts(lasting, nemesis, end_us)]
+        faults = [Fault(us, "crash", (name,), span) for us, span in outages for name in laggards]
+        end_us = min(sum(outages[-1]) + unit_us, nemesis.until_us) + 1
+    else:
+        sides = tuple(sorted(laggards)), tuple(name for name in servers if name not in laggards)
+        faults = [Fault(at_us, "partition", groups=sides, duration_us=end_us - at_us)]
     faults += [Fault(end_us - 1, "leave", (name,), state="crash") for name in lost]
     with suppress(ScenarioError):  # other keys may rule that out
         return without_nemesis(lasting).derive(faults=tuple(faults), **_load(lasting, end_us))
     return None
+
+
+def _may_restart(lasting: Scenario) -> bool:
+    """Return whether nodes may crash in quick succession, and need no quorum to recover."""
+    is_free = not (lasting.sets_nemesis("every") or lasting.sets_nemesis("until"))
+    return is_free and "crash" in step_kinds(lasting) and not declares_recovery(lasting)
+
+
+def _restarts(lasting: Scenario, nemesis: NemesisConfig, at_us: int) -> Iterator[tuple[int, int]]:
+    """Yield the time and the duration of each brief crash."""
+    down_us, unit_us = nemesis.lasts_us
+    up_us = max(FIRST_UPTIME_DELAYS * median_us(lasting.delay), unit_us // 100, 1)
+    while up_us < unit_us // 2 and at_us + up_us + down_us < nemesis.until_us:
+        yield at_us + up_us, down_us
+        at_us, up_us = at_us + up_us + down_us, ceil(UPTIME_GROWTH * up_us)
 
 
 def _load(lasting: Scenario, end_us: int) -> dict[str, Any]:
