@@ -83,7 +83,9 @@ def test_short_rounds_give_each_part_its_share_of_the_events(monkeypatch, longes
     assert set(events) >= {*aimed, "random"}
     for part in events:
         share = WEIGHTS[part] / sum(WEIGHTS[other] for other in events)
-        assert events[part] / events.total() == pytest.approx(share, abs=0.06), part
+        # Each light part can exceed its share by one run of a round, at the cost of the heaviest.
+        error = 3 / 32 if part == "held messages" else 0.06
+        assert events[part] / events.total() == pytest.approx(share, abs=error), part
 
 
 def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):

@@ -50,7 +50,7 @@ class Copies(Node):
             [one for one in self.peers if one not in self.next_part], Message("ping", request)
         )
 
-    def offset(self, sender, wanted):
+    def offset(self, _sender, wanted):
         return wanted
 
     def on_message(self, sender, message):
