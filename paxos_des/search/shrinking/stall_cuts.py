@@ -19,6 +19,8 @@ from paxos_des.sim.choices import Choice
 
 TRIES = 4
 """Values of `default_seed` with which a cut is tried."""
+UNLUCKY_EVENTS = 32_000
+"""Other values are no longer tried once they have wasted this many events in a row."""
 _DRAWN = ("delay", "duplicate-delay", "timer", "fsync", "cost", "random")
 """Kinds of choice that `default_seed` decides if they have no override."""
 
@@ -28,6 +30,7 @@ class StallCutter:
 
     def __init__(self, oracle: Oracle) -> None:
         self._oracle = oracle
+        self._unlucky_events = 0
 
     def remove_times(self, failing: FailingSchedule) -> FailingSchedule:
         """Leave all times to `default_seed`, and all chances that were false."""
@@ -79,10 +82,16 @@ class StallCutter:
     def _with_any_seed(
         self, scenario: Scenario, schedule: Schedule, tries: int = TRIES
     ) -> FailingSchedule | None:
-        seeds = dict.fromkeys((scenario.default_seed, *range(tries - 1)))
-        return self._oracle.first_failing(
-            (scenario.derive(default_seed=seed), schedule) for seed in seeds
-        )
+        oracle = self._oracle
+        if found := oracle.still_fails(scenario, schedule):
+            return found
+        if tries == 1 or self._unlucky_events > UNLUCKY_EVENTS:
+            return None
+        began_at = oracle.events
+        others = ((scenario.derive(default_seed=seed), schedule) for seed in range(tries - 1))
+        found = oracle.first_failing(others)
+        self._unlucky_events = 0 if found else self._unlucky_events + oracle.events - began_at
+        return found
 
 
 def _tries(removed: Sized, whole: Sized) -> int:
