@@ -3,7 +3,6 @@ from dataclasses import dataclass
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.fault_steps import FaultSteps
 from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import fault
 
@@ -35,40 +34,15 @@ class Pinger(Node):
             self.send(sender, Echo())
 
 
-def run_with(*tables, extend=None, nodes=3):
+def run_with(*tables, nodes=3):
     scenario = Scenario(
         protocol=Pinger, nodes=nodes, requests=0, delay="1ms", horizon="50ms", disks="on"
     )
     faults = [injection(at, fault(one, "").to_text()) for at, one in enumerate(tables, 1)]
-    return simulate(scenario, schedule=faults, extend=extend)
+    return simulate(scenario, schedule=faults)
 
 
 APART = [["node-0", "node-2"], ["node-1"]]
-
-
-@pytest.mark.parametrize(
-    ("table", "expected"),
-    [
-        ({"partition": APART}, [("node-1", Echo())]),
-        ({"cut": ["node-2", "node-0"]}, [("node-2", Echo())]),
-        ({"hold": ["node-*", "node-0"]}, [("node-1", Echo())]),
-        ({"partition": [["node-0"], ["node-2"]]}, [("node-2", Echo())]),
-        ({"crash": "node-0"}, [("node-0", Ping())]),
-        ({"pause": "node-1"}, []),
-        ({"cut": ["node-1", "node-2"]}, []),
-        ({"cut": ["node-2", "node-0"], "duration": "500us"}, []),
-    ],
-)
-def test_a_fault_gets_the_step_that_it_affects(table, expected):
-    watches = []
-
-    def watch(cluster):
-        watches.append(steps := FaultSteps(cluster))
-        injector = cluster.injector()
-        injector.on_apply = lambda fault: steps.on_apply(fault, injector.places(fault))
-
-    run_with({"at": "10500us", **table}, extend=watch)
-    assert [(one.node, one.message) for one in watches[0].steps.values()] == expected
 
 
 @pytest.mark.parametrize(

@@ -1,23 +1,21 @@
-"""Aligned cuts for a failure whose losses have a pattern.
+"""Aligned cuts for a failure with many losses.
 
-After each gain, `loss_rules` cover the losses anew, and a cut may also add a rule that loses more.
-Without a pattern, that leaves larger results than the plain cuts of `alignment`.
+After each gain, `loss_rules` cover the losses anew, so the rules grow as messages disappear.
+In a short run without a pattern, that leaves larger results than the plain cuts of `alignment`.
 """
 
 import dataclasses
 from collections import defaultdict
 from collections.abc import Callable
-from math import prod
 from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.overrides import is_loss_rule
+from paxos_des.cluster.scheduled_run import round_below
 from paxos_des.names import NodeId, group_of
-from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.search.shrinking.alignment import (
-    FEW_LEFT,
     SLACK_EVENTS,
     AlignedChoices,
     Aligner,
@@ -29,7 +27,8 @@ from paxos_des.search.shrinking.alignment import (
 )
 from paxos_des.search.shrinking.cuts import LONG
 from paxos_des.search.shrinking.loss_rules import Losses, Transmission, injections, scope_of
-from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
+from paxos_des.search.shrinking.oracle import FailingSchedule
+from paxos_des.search.shrinking.scenario_passes import with_end
 from paxos_des.sim.choices import Choice, ChoiceKey, Name, category_of
 
 MISMATCH = 3
@@ -41,8 +40,11 @@ BLAME_EVENTS = 120
 """What leads a run astray has mostly happened within this many events before."""
 OUTAGES_MAX = 12
 """Rules that are tried alone."""
-PERIOD_ONE_IN = 4
-"""How rarely a cut removes a period. That seldom works, so each try makes it rarer."""
+PERIOD_RUNS = 20
+"""`cut_periods` ends when it has taken the events of this many runs without shortening the run by a
+tenth."""
+NOTABLE = 0.2
+"""Below this weight, the times of a group are all so near their defaults that fewer are needed."""
 
 
 class RuleChoices(AlignedChoices):
@@ -113,31 +115,46 @@ class RuleChoices(AlignedChoices):
 
 
 class RuleAligner(Aligner):
-    """Its passes are `use_rules`, `try_outages` and `shrink`."""
+    """Its passes are `use_rules`, `cut_periods`, `try_outages` and `shrink`."""
 
     _costly = 2 * LONG
 
-    def __init__(self, oracle: Oracle) -> None:
-        super().__init__(oracle)
-        self._period_one_in = PERIOD_ONE_IN
-        self._tried: list[Fault] = []  # wider rules
-
     def use_rules(self, failing: FailingSchedule) -> FailingSchedule:
         """Return the same run with rules in place of its losses, if that is shorter."""
-        run = self._choices(failing.scenario, failing.schedule)
-        found = self._oracle.sample(failing.scenario, run, 2 * failing.events)
-        if found is None or (ruled := run.result(found)).size >= failing.size:
+        _, ruled = self._record(failing)
+        if ruled is None or ruled.size >= failing.size:
             return failing
         return self._oracle.still_fails(ruled.scenario, ruled.schedule) or failing
+
+    def cut_periods(self, failing: FailingSchedule) -> FailingSchedule:
+        """Remove long periods. Few such cuts keep the failure, but each is cheaper than a whole
+        run, and one success removes more than dozens of cuts of overrides do.
+        """
+        oracle, (run, latest) = self._oracle, self._record(failing)
+        began_at = oracle.events
+        while latest and latest.events > LONG:
+            if oracle.events - began_at > PERIOD_RUNS * latest.events:
+                break
+            cut = self._long_period(latest)
+            other = self._after(cut, latest, run)
+            found = self._try(cut, latest, other, latest.events)
+            if found is None or found.events >= latest.events or found.size > latest.size:
+                continue
+            run, latest = other, found
+            if 10 * latest.events < 9 * failing.events:
+                scenario = with_end(latest.scenario, latest.at_us)
+                failing = oracle.still_fails(scenario, latest.schedule) or failing
+                began_at = oracle.events
+        return failing
 
     def try_outages(self, failing: FailingSchedule) -> FailingSchedule:
         """Try one long rule in a calm run. A run is often long because its bug needs a node to miss
         something for long, which random losses only bring about with hundreds of overrides.
         """
-        oracle, run = self._oracle, self._choices(failing.scenario, failing.schedule)
-        if (found := oracle.sample(failing.scenario, run, 2 * failing.events)) is None:
+        oracle, (run, found) = self._oracle, self._record(failing)
+        if found is None:
             return failing
-        run.result(found)
+        assert isinstance(run, RuleChoices), run
         kept = tuple(one for one in failing.schedule if one.key.kind == "operation")
         for rule in run.losses.outages(found.at_us)[:OUTAGES_MAX]:
             schedule = *injections(kept, [rule]), *kept
@@ -146,34 +163,34 @@ class RuleAligner(Aligner):
         return failing
 
     def shrink(self, failing: FailingSchedule) -> FailingSchedule:
-        self._period_one_in, self._tried = PERIOD_ONE_IN, []
-        return super().shrink(failing)
+        return self.remove_waits(super().shrink(failing))
 
     def _choices(self, *arguments: Any) -> RuleChoices:  # noqa: ANN401 - as the base class
         run = RuleChoices(*arguments)
         run.is_open = not self._oracle.is_final  # no protocol passes such a check if losses go on
         return run
 
-    def _next_cut(
-        self, failing: FailingSchedule, run: AlignedChoices, part: Odds, /, *, is_lucky: bool
-    ) -> Cut:
-        assert isinstance(run, RuleChoices), run
-        if is_lucky or self._random.chance(self._period_one_in):
-            self._period_one_in = (PERIOD_ONE_IN if is_lucky else self._period_one_in) + 2
-            # After a round length, periodic timers keep their phase.
-            return self._period(failing, is_round=self._random.chance(2))
-        if run.is_open and len(failing.schedule) > FEW_LEFT:
-            gain, rule = run.losses.wider(self._tried)
-            if rule is not None and gain > len(part) * prod(1 - one for one in part.values()):
-                self._tried.append(rule)
-                return Cut(rule=rule)
-        return Cut(list(part))
+    def _next_cut(self, failing: FailingSchedule, part: list[ChoiceKey], *, is_lucky: bool) -> Cut:
+        if is_lucky or self._random.chance(4):
+            return self._long_period(failing, halvings=self._random.randrange(4))
+        return Cut(part)
+
+    def _long_period(self, failing: FailingSchedule, halvings: int = 0) -> Cut:
+        """Return the removal of 10 to 90% of a run. After a round length, periodic timers keep
+        their phase.
+        """
+        length_us = failing.at_us * (10 + self._random.randrange(80)) // 100 >> halvings
+        length_us -= length_us % round_below(length_us // 4 + 1)
+        return self._placed(length_us, failing)._replace(shortens_waits=True)
 
     def _try(
         self, cut: Cut, failing: FailingSchedule, run: AlignedChoices, events_max: int
     ) -> FailingSchedule | None:
         assert isinstance(run, RuleChoices), run
         run.may_stop = run.is_open and not cut.is_period
+        if cut.is_period:  # rules without an end would keep a run that has missed going
+            left = failing.events * (failing.at_us - cut.length_us) // max(failing.at_us, 1)
+            events_max = min(events_max, (left + SLACK_EVENTS) * 9 // 8)
         found = super()._try(cut, failing, run, events_max)
         if found and cut.is_period and found.events > max(failing.events, 2 * LONG):
             return None  # it has failed by luck, and such a run is the most fragile
@@ -187,7 +204,8 @@ class RuleAligner(Aligner):
             label = key.kind, category_of(key.what), group_of(key.place[0])
             groups["rules" if is_loss_rule(one) else label][key] = odds[key]
         for name, weights in groups.items():
-            odds |= scaled(weights, 0.3 * len(weights) ** (0.8 if name == "rules" else 0.5), least)
+            needed = 0.3 * len(weights) ** (0.8 if name == "rules" else 0.5)
+            odds |= scaled(weights, needed * min(1, max(weights.values()) / NOTABLE), least)
         return odds
 
     def _blamed(

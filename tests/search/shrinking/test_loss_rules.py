@@ -17,6 +17,7 @@ from paxos_des.search.shrinking.oracle import Oracle
 from paxos_des.search.shrinking.pass_order import PATIENCE, Pass, Shrinker
 from paxos_des.search.shrinking.rule_cuts import RuleAligner
 from paxos_des.search.shrinking.shrink import shrink
+from paxos_des.sim.choices import Choice, ChoiceKey
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
@@ -114,6 +115,41 @@ def test_one_long_rule_in_a_calm_run_replaces_all_overrides():
     calm = RuleAligner(oracle).try_outages(oracle.best)
 
     assert [fault_of(one).types in (("Ping",), ("Pong",)) for one in calm.schedule] == [True]
+
+
+def test_cuts_of_periods_make_a_long_run_short():
+    aligner = RuleAligner(oracle := Oracle(long_failure()))
+
+    short = aligner.cut_periods(aligner.use_rules(oracle.best))
+
+    assert short is oracle.best
+    assert 2 * short.at_us < long_failure().time_us
+
+
+class Blinking(Node):
+    """It must not restart within 5 ms after its timer has fired."""
+
+    def on_start(self):
+        assert not self.storage.get("is_lit")
+        self.set_timer("on", 0.01, 0.5)
+
+    def on_timer(self, name):
+        self.storage["is_lit"] = name == "on"
+        if name == "on":
+            self.set_timer("off", 0.005)
+
+
+def test_a_timer_that_only_waits_for_a_fault_is_removed_with_its_wait():
+    scenario = Scenario(
+        protocol=Blinking, nodes=1, requests=0, disks="on", stop_when="horizon", horizon="1s"
+    )
+    late = Choice(ChoiceKey("timer", ("node-0",), '{"name":"on"}', 1), 300_000)
+    crash = injection(1, Fault(304_000, "crash", ("node-0",), 1_000).to_text())
+    oracle = Oracle(Failure.of(scenario, (late, crash), "no-exceptions"))
+
+    small = Aligner(oracle).remove_waits(oracle.best)
+
+    assert [fault_of(one).at_us for one in small.schedule] == [14_000]
 
 
 def test_an_optional_pass_is_skipped_once_it_has_stopped_paying():

@@ -191,13 +191,13 @@ def test_a_failure_at_steps_lists_its_faults():
 
 
 @pytest.mark.quality
-def test_shrinking_finds_a_shorter_run_with_faults_at_the_same_steps():
+def test_a_shrunk_failure_at_steps_passes_with_its_twin():
     repeated = (it.replayable() for it in failures_with_rules(OLD_TERM))
     found = next(it for it in repeated if it.steps > 400)
     shrunk = shrink(
         Failure.of(found.scenario, found.schedule(), found.violation.check), runs_max=300
     )
-    assert shrunk.statistics["steps"].shrinks
+    assert len(shrunk.failure.schedule) < shrunk.before / 4
     fixed = shrunk.failure.scenario.replace(protocol=RAFT.protocol)
     assert simulate(fixed, schedule=shrunk.failure.schedule).verdict != "violated"
 
