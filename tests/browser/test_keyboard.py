@@ -58,7 +58,7 @@ def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> 
     names = names_by_tab(page)
 
     assert len([name for name in names if name.startswith("words")]) == folds > 0
-    assert len(names) == folds + others + len(["diagram"])
+    assert len(names) == folds + others + len(["waits", "diagram"])
 
 
 def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:

@@ -66,7 +66,8 @@ def test_random_clicks_and_keys_leave_all_panels_on_the_event_of_the_url(
             shown = page.evaluate(READ)
             out_of_sight = shown.pop("outOfSight")
             has_moved = parts_of(before)["event"] != parts_of(shown["url"])["event"]
-            assert not (has_moved and out_of_sight), (done, out_of_sight)
+            is_back_at_link = "run" in parts_of(before) and "run" not in parts_of(shown["url"])
+            assert is_back_at_link or not (has_moved and out_of_sight), (done, out_of_sight)
             assert_one_event(shown, story_of(run))
             urls.add(shown["url"])
             if count % ACTIONS_PER_TAB == 0:

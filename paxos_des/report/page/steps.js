@@ -10,7 +10,7 @@ function summaryItem([, kind, , , , , lines]) {
 }
 
 function eventItem([row, kind, text], number) {
-  const [first, ...more] = kind === "change" ? plain(text).split("\n").map((line) => [line]) : linesOf(text);
+  const [first = [], ...more] = kind === "change" ? plain(text).split("\n").map((line) => [line]) : linesOf(text);
   const when = /^at \d/i.test(first[0]) ? "" : element("span", "when", `at ${duration(timeOf(row))} `); // unless it has its own time
   const button = element("button", "step", when, element("span", "words", ...first.map(shown)),
     ...more.map((line) => element("span", "detail", ...line.map(shown))));

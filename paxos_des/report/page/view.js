@@ -44,7 +44,7 @@ function completed(wanted) {
   const event = eventFor(wanted);
   const slot = slotFor(event, run.slots.has(wanted.slot) ? wanted.slot : run.focus);
   const oneOf = (choices, choice) => (choices.has(choice) ? choice : [...choices.keys()][0]);
-  const show = oneOf(filtersFor(slot), wanted.show ?? (slot === run.focus ? null : "all"));
+  const show = oneOf(filtersFor(slot), wanted.show ?? (slot === run.focus || (run.summary && event === run.start) ? null : "all"));
   const list = oneOf(listsFor(slot), wanted.list);
   const step = number || !page.steps.rows.length ? null : stepFor(event, wanted.step ?? null);
   const item = itemFor(event, step, itemsOf(list, slot), wanted.item);
