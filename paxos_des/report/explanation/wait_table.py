@@ -63,14 +63,14 @@ def _latest(times_us: Collection[int]) -> str:
 def _names(nodes: Sequence[NodeId]) -> str:
     """Name several nodes, as in `acceptor-0, 2 to 14`."""
     parts: list[str] = []
-    known = set(nodes)
+    known, last_group = set(nodes), None
     for node in sorted(known, key=lambda name: (group_of(name), index_of(name))):
         group, index = group_of(node), index_of(node)
         if {f"{group}-{index - 1}", f"{group}-{index - 2}"} <= known:
             parts[-1] = f" to {index}"
         else:
-            is_known = any(group in part for part in parts)
-            parts.append(f", {index if is_known else node}")
+            parts.append(f", {index if group == last_group else node}")
+        last_group = group
     return "".join(parts).removeprefix(", ")
 
 
@@ -112,4 +112,10 @@ def _fate(sent: SendEvent, node: NodeId, words: StepWords, *, has_response: bool
         return "arrives"
     for response in (one for call in receivers for one in call.sent if sent.node in one.to):
         return f"arrives; the response {words.kind(response)}: {_fate(response, sent.node, words)}"
+    # A process may respond after a wait. Responses to the sender's other messages do not count.
+    for call in words.story.origins.of_node[node]:
+        if call.number > receivers[0].number and call.sender != sent.node:
+            for later in (one for one in call.sent if sent.node in one.to):
+                kind, fate = words.kind(later), _fate(later, sent.node, words)
+                return f"arrives; no immediate response; later {kind}: {fate}"
     return "arrives, and gets no response"

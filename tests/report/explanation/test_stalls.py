@@ -277,3 +277,26 @@ def test_the_page_has_the_table_and_opens_at_the_last_progress():
 
     assert "<td>node-0</td><td>lead.append</td>" in page
     assert sum(run["time"][: run["start"] + 1]) == 50_000
+
+
+class RespondsLater(Node):
+    """The one node of the first group asks, and every other node thinks before it responds."""
+
+    def run(self):
+        if self.name == "asker-0":
+            yield self.sleep(0.01)
+            self.send(["main_node-0", "node-0"], Ask(1))
+            yield self.receive(Ack)
+        else:
+            sender, ask = yield self.receive(Ask)
+            yield self.sleep(0.005)
+            self.send(sender, Ack(ask.number))
+
+
+def test_a_later_response_has_its_fate_and_each_group_is_named(snapshot):
+    groups = dict.fromkeys(("asker", "main_node", "node"), RespondsLater)
+    links = ["main_node-0", "asker-0"], ["node-0", "asker-0"]
+    faults = [{"at": "1ms", "cut": link, "duration": "50ms"} for link in links]
+    run = run_of(groups, nodes=dict.fromkeys(groups, 1), clients_ask="asker", faults=faults)
+
+    assert explanation_of(run).exchanges == snapshot
