@@ -9,7 +9,7 @@ import pytest
 from report.test_page import data_of
 from shell import in_process
 
-from paxos_des import simulate
+from paxos_des import Scenario, simulate
 
 RELEASES = Path(__file__).parents[1] / "releases"
 NOTE = "Only the recorded events are shown"
@@ -85,3 +85,13 @@ def test_a_trace_of_the_first_release_has_its_violation_and_ballots():
 
     assert "durability is violated" in picture
     assert "lost" in {kind for _, _, _, kind, _ in data["runs"][0]["tables"]["0"]["cells"]}
+
+
+def test_a_damaged_trace_that_drops_an_unknown_message_is_drawn():
+    simulate(Scenario.named("duel").replace(drop=0.2), seed=1, record="trace").trace.save("a.jsonl")
+    header, *events = map(json.loads, Path("a.jsonl").read_text("utf-8").splitlines())
+    next(it for it in events if it.get("reason") == "loss")["message_id"] = len(events) + 1
+    lines = map(json.dumps, (header | {"seed": 2}, *events))
+    Path("run.jsonl").write_text("\n".join(lines) + "\n")
+
+    assert drawn("run.jsonl")[0]["runs"][0]["lost"]

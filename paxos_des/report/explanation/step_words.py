@@ -56,8 +56,7 @@ class StepWords:
         for row in story.rows:
             entry = row.entries[0]
             if entry["event"] == "drop":
-                sent = story.entries[entry["message_id"]]
-                original = sent.get("message_id", sent["index"])
+                original = story.original_of(entry["message_id"])
                 self._losses[original, entry["node"]].append(row.outcome)
 
     def value(self, value: Any, size: int) -> str:
