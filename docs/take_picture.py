@@ -14,7 +14,7 @@ from playwright.sync_api import sync_playwright
 
 from paxos_des import Scenario, simulate
 from paxos_des.cli.init import STARTER
-from paxos_des.report.page.page import write_page
+from paxos_des.report.page.page import page_of
 from paxos_des.search import Failure
 from paxos_des.sweep import plot_service, sweep
 
@@ -41,7 +41,7 @@ def take_picture() -> None:
     """Write a run page, and the overview of a run."""
     with TemporaryDirectory() as folder, sync_playwright() as playwright:
         page = Path(folder) / "page.html"
-        write_page(failure_of_readme(Path(folder)).replay(), page)
+        page.write_text(page_of(failure_of_readme(Path(folder)).replay()), "utf-8")
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
         tab = browser.new_page(viewport={"width": 1400, "height": 800}, color_scheme="light")
         tab.goto(page.as_uri())

@@ -14,7 +14,8 @@ from paxos_des.names import group_of
 from paxos_des.report.differences import overlap
 from paxos_des.report.explanation.subject import Subject
 from paxos_des.report.explanation.watching import judged_us
-from paxos_des.report.steps.handler_calls import OTHER, RESTART, START, HandlerCall, HeldOutput
+from paxos_des.report.steps.conditions import output_indexes
+from paxos_des.report.steps.handler_calls import OTHER, RESTART, START, HandlerCall
 from paxos_des.report.steps.waits import ProcessWait
 from paxos_des.report.story.story import Story
 from paxos_des.sim.events import OUTSIDE_CORE, SendEvent
@@ -147,9 +148,9 @@ class Stall:
             asked = _questions(step)
             if step.code.calls and wait.frame_ids:
                 own = (call for call in step.code.calls if call.frame_id in wait.frame_ids)
-                outputs = (it for call in own for line in call.all_lines() for it in line.outputs)
-                events = {id(it.event if type(it) is HeldOutput else it) for it in outputs}
-                asked = [sent for sent in asked if id(sent) in events]
+                lines = (line for call in own for line in call.all_lines())
+                indexes = set[int]().union(*map(output_indexes, lines))
+                asked = [sent for sent in asked if sent.index in indexes]
             if asked:
                 is_resent = (wait.node, type(asked[-1].message)) in self._resent
                 is_over = step.at_us <= self.middle_us and not is_resent

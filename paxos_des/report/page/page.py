@@ -70,18 +70,6 @@ CHART_WIDTHS = (364, 620, 1240)
 """Charts are drawn in each of these widths, so that their text has its size on any screen."""
 
 
-def write_page(
-    run: Run, path: str | Path, title: str | None = None, command: str = "", inspect: str = ""
-) -> None:
-    """Write the page of a run to a file. The default title is the scenario with its protocol and
-    seed. `command` repeats the failure that the run shows, and `inspect` shows any step of
-    the run if `--step N` is added to it.
-
-    A file that cannot be written and a run that is too long are a FailureError.
-    """
-    write_text(Path(path), page_of(run, title, command, inspect=inspect))
-
-
 def check_size_of(run: Run) -> None:
     """Reject a run that is too long, or warn about it, before any other work on its page."""
     has_continued = run.stop_at is not None and run.first_violation is not None
@@ -130,7 +118,11 @@ def page_of(
     told: Explanation | None = None,
     inspect: str = "",
 ) -> str:
-    """Return the page of a run as HTML. The run is simulated again, unless `told` has its story."""
+    """Return the page of a run as HTML. The run is simulated again, unless `told` has its story.
+
+    The default title is the scenario with its protocol and seed. `command` repeats the failure that
+    the run shows, and `inspect` shows any step of the run if `--step N` is added to it.
+    """
     title = title_of(run) if title is None else title
     return _page_and_still(run, title, command, told, inspect)[0]
 

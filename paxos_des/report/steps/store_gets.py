@@ -4,19 +4,26 @@ SimPy does not cancel a `get()` when its process is interrupted, or when it lose
 timeout. It stays in the store's queue and takes the next item, in a step that shows no change.
 """
 
-from collections import deque
+from collections import defaultdict
 from collections.abc import Iterator
+from gc import get_referents
 from pathlib import Path
+from types import FrameType, FunctionType, GeneratorType, ModuleType
 from typing import Any, NamedTuple
 
-from simpy import Process, Store
+from simpy import Environment, Process, Store
 from simpy.events import Condition, Event
+from simpy.resources.base import BaseResource
 from simpy.resources.store import StoreGet
 
+from paxos_des.names import is_of_package
 from paxos_des.node import Node
-from paxos_des.report.snapshots import parts_of, plain_attributes, process_frames, snapshot_of
+from paxos_des.report.snapshots import node_attributes, process_frames, snapshot_of
 from paxos_des.sim.node_env.env_processes import EnvProcesses
 from paxos_des.sim.node_env.tracebacks import frames_of
+
+_OPAQUE = Node, Environment, GeneratorType, FrameType, ModuleType, type  # they lead to everything
+Holders = defaultdict[int, list[tuple[FrameType | None, str]]]
 
 
 class UnclaimedItem(NamedTuple):
@@ -62,7 +69,8 @@ class GetWatcher:
             if get.processed or (not get.triggered and get not in get.resource.get_queue):
                 del self._pending[get]
             if get.processed and not pending.was_awaited(get.resource):
-                text, is_lost = f"{self._describe(get)} {pending.origin}", not self._is_held(get)
+                text = f"{self._describe(get)} {pending.origin}"
+                is_lost = id(get) not in holders_in(self._node)
                 unclaimed.append(UnclaimedItem(snapshot_of(get.value), text, is_lost))
                 if is_lost:
                     self._leaking.add(get.resource)
@@ -88,23 +96,25 @@ class GetWatcher:
                 if get not in self._pending:
                     self._pending[get] = _PendingGet(f"from #{number}", get.callbacks)
 
-    def _is_held(self, get: StoreGet) -> bool:
-        """Return whether an attribute or variable is the event, or contains it."""
-        values = list(vars(self._node).values())
-        for frame in process_frames(self._node):
-            values += frame.f_locals.values()
-        for value in values.copy():
-            if not isinstance(value, Event):  # a condition that has ended still lists its parts
-                values += plain_attributes(value).values()
-        seen: set[int] = set()
-        while values:
-            value = values.pop()
-            if value is get:
-                return True
-            if id(value) not in seen and isinstance(value, dict | list | tuple | set | deque):
-                seen.add(id(value))
-                values += value if isinstance(value, deque) else parts_of(value)
-        return False
+
+def holders_in(node: Node) -> Holders:
+    """Return the attributes and variables that contain each event or resource, by its `id`. A
+    variable comes with the frame of its process, and an attribute with None.
+    """
+    holders, seen = Holders(list), set[int]()
+    scopes: dict[FrameType | None, Any] = {None: node_attributes(node)}
+    scopes.update((frame, frame.f_locals) for frame in process_frames(node))
+    for frame, variables in scopes.items():
+        for name, value in variables.items():
+            values = [value]
+            for one in values:
+                kind = type(one)
+                if issubclass(kind, Event | BaseResource):
+                    holders[id(one)].append((frame, name))
+                elif not (id(one) in seen or issubclass(kind, _OPAQUE) or is_of_package(kind)):
+                    seen.add(id(one))
+                    values += one.__closure__ or () if kind is FunctionType else get_referents(one)
+    return holders
 
 
 def open_parts(event: object) -> Iterator[Event]:
