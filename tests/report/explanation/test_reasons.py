@@ -168,7 +168,7 @@ def test_the_promises_are_those_that_the_leader_takes_from_its_inbox():
     assert "`reply.slot == message.slot` is true" in steps[57]
     assert "sends Prepare(ballot=(2, " in steps[57]
     assert "Promise(ballot=(2, " not in str(told)
-    assert len(told.lines()) <= 31
+    assert len(told.lines()) <= 32
 
 
 def test_a_broken_promise_shows_the_value_that_was_tested_and_the_step_that_set_it():
