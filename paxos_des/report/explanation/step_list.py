@@ -8,7 +8,13 @@ from paxos_des.report.explanation.step_text import StepWriter
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.story import Story
-from paxos_des.report.value_text import DATA_MAX, describe_data, describe_name, first_lines
+from paxos_des.report.value_text import (
+    DATA_MAX,
+    describe_data,
+    describe_name,
+    first_lines,
+    shortened,
+)
 from paxos_des.sim.events import ErrorEvent
 
 _FRAMES = 3  # of a traceback, the innermost ones
@@ -40,7 +46,8 @@ class _ListWriter(StepWriter):
         outputs += self._sends(call, call.sent)
         for event in call.outputs:
             if type(event) is ErrorEvent:
-                outputs.append("; ".join((self.words.error(event), *event.traceback[-_FRAMES:])))
+                error = shortened(self.words.error(event))
+                outputs.append("; ".join((error, *event.traceback[-_FRAMES:])))
         return first_lines(changes + self.words.remarks(call)) + first_lines(outputs)
 
 

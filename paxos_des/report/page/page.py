@@ -60,7 +60,8 @@ SCRIPTS = (
     "data", "text", "view", "headline", "timeline", "slots", "steps", "lanes", "diagram",
     "debugger", "controls",
 )  # fmt: skip
-COMPRESSION = 6
+_SMALL_DATA = 1_000_000
+"""Bytes. Beyond this, the best compression takes much longer than the usual one, for little."""
 EVENTS_IN_SHARED_STORY = 20_000
 """Up to this size, a story with all states takes at most twice as long as that of a summary."""
 EVENTS_IN_NOTEBOOK = 5_000
@@ -141,7 +142,8 @@ def _page_and_still(
         document["style"] = _code_of("page.css")
         document["script"] = "".join(_code_of(f"{name}.js") for name in SCRIPTS)
         data = msgspec.json.encode(document)
-    encoded = b64encode(compress(data, COMPRESSION, mtime=0)).decode()
+    level = 9 if len(data) <= _SMALL_DATA else 6
+    encoded = b64encode(compress(data, level, mtime=0)).decode()
     picture = picture_of(story.run, story.overview, told, title)
     label = "To replay the run before shrinking" if "--as-found" in command else "To replay it"
     parts = {
