@@ -8,6 +8,7 @@ from typing import Any, ClassVar, NamedTuple
 from paxos_des.node.values.requests import command_of
 from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.value_text import (
+    KnownTexts,
     Text,
     describe_data,
     describe_name,
@@ -44,7 +45,7 @@ class Wording:
         """Return what a message says."""
         items = message.items() if isinstance(message, dict) else ()
         return ", ".join(
-            f"{name}={describe_data(one)}" if name else describe_name(one)
+            f"{name}={self._describe(one)}" if name else describe_name(one)
             for name, one in items
             if name != "type"
         )
@@ -53,6 +54,9 @@ class Wording:
         """Return the type of a message, and its fields."""
         kind, fields = message_type(message), self.fields(message)
         return f"{kind} ({fields})".removesuffix(" ()") if " " in kind else f"{kind}({fields})"
+
+    def _describe(self, value: object) -> str:
+        return describe_data(value)
 
     def field(self, name: str, value: object) -> str:
         return format_value(value) if command_of(value) else describe_name(value)
@@ -75,7 +79,7 @@ class Wording:
         item = truncate(stored_item({key: entry[key] for key in ("item", "key") if key in entry}))
         if entry.get("deleted"):
             return "", (f"deletes {item}",)
-        return "", (f"stores {item}", f" = {describe_data(entry.get('value'))}")
+        return "", (f"stores {item}", f" = {self._describe(entry.get('value'))}")
 
 
 class GivenWording(Wording):
@@ -83,11 +87,15 @@ class GivenWording(Wording):
 
     def __init__(self, entries: Sequence[Entry], given: Mapping[int, object]) -> None:
         self._given = given  # by the index of an entry
+        self._known = KnownTexts()  # a message and its parts appear in many rows
         self._indexes = {
             id(entry["message"]): entry.get("message_id", entry["index"])
             for entry in entries
             if "message" in entry
         }
+
+    def _describe(self, value: object) -> str:
+        return describe_data(value, known=self._known)
 
     def fields(self, message: object) -> str:
         given = opened(self._given.get(self._indexes.get(id(message), -1)))

@@ -16,7 +16,6 @@ from paxos_des.report.snapshots import (
     ObjectCopy,
     is_variable,
     node_attributes,
-    own_name,
     stored_name,
 )
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
@@ -85,7 +84,8 @@ class AttributeRecorder(Recorder):
         for name in self._snapshots.get(node.name, state).ended_in(state):
             old.pop(name, None)
         self._snapshots[node.name] = state
-        return {name: one for name, one in state.values.items() if own_name(name) != "_"}
+        # A local variable named `_` is a placeholder.
+        return {name: one for name, one in state.values.items() if name[-2:] != " _"}
 
     def _note_threads(self, node: NodeId, threads: list[ThreadState]) -> list[str]:
         """Return which stalls have ended since the node's last event. The trace has their start."""
