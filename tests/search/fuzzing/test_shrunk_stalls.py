@@ -1,4 +1,4 @@
-"""A shrunk stall is kept unless the cluster recovers from it by design."""
+"""A stall, shrunk or not, is kept unless the cluster recovers from it by design."""
 
 from typing import ClassVar
 
@@ -6,7 +6,7 @@ import pytest
 
 from paxos_des import Node, Scenario
 from paxos_des.search.failures import Failure
-from paxos_des.search.fuzzing.patience import recovers_when_shrunk
+from paxos_des.search.fuzzing.patience import recovers, recovers_when_shrunk
 
 
 class Waiting(Node):
@@ -33,10 +33,11 @@ class Waiting(Node):
 
 @pytest.mark.usefixtures("stalls_confirmed")
 @pytest.mark.parametrize(("lease", "is_only_late"), [(8, True), (1e6, False)])
-def test_a_lease_ends_a_shrunk_stall_but_a_slow_heartbeat_does_not(lease, is_only_late):
+def test_a_lease_ends_a_stall_but_a_slow_heartbeat_does_not(lease, is_only_late):
     scenario = Scenario(
         protocol=Waiting, params={"lease": lease}, nodes=2, clients=1, requests=1,
         delay="uniform 1ms 20ms", liveness_deadline="4s", horizon="5s",
     )  # fmt: skip
 
     assert recovers_when_shrunk(Failure.of(scenario, (), "liveness")) is is_only_late
+    assert recovers(scenario, "liveness", seed=0) is is_only_late
