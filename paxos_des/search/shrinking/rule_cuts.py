@@ -17,6 +17,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.search.shrinking.alignment import (
     SLACK_EVENTS,
+    TRIES_MAX,
     AlignedChoices,
     Aligner,
     Cut,
@@ -115,7 +116,7 @@ class RuleChoices(AlignedChoices):
 
 
 class RuleAligner(Aligner):
-    """Its passes are `use_rules`, `cut_periods`, `try_outages` and `shrink`."""
+    """Its public methods are passes."""
 
     _costly = 2 * LONG
 
@@ -163,7 +164,32 @@ class RuleAligner(Aligner):
         return failing
 
     def shrink(self, failing: FailingSchedule) -> FailingSchedule:
-        return self.remove_waits(super().shrink(failing))
+        return self.remove_waits(super().shrink(self.lose_late_messages(failing)))
+
+    def lose_late_messages(self, failing: FailingSchedule) -> FailingSchedule:
+        """Lose the late messages of one type from one node, so that rules can cover them."""
+        run, latest = self._record(failing)
+        tried: set[object] = set()
+        while latest and not self._oracle.is_final:
+            groups = defaultdict[object, list[ChoiceKey]](list)
+            for one in latest.schedule:
+                key, is_late = one.key, run.deviations_us.get(one, 0) > slack_of(latest)
+                if key.kind == "delay" and is_late and latest.scenario.link_model(*key.place).drop:
+                    groups[key.place[0], category_of(key.what)].append(key)
+            if not (untried := [name for name in groups if name not in tried]):
+                break
+            tried.add(name := max(untried, key=lambda name: len(groups[name])))
+            other = self._after(cut := Cut(groups[name], loses=True), latest, run)
+            found = self._try(cut, latest, other, 2 * latest.events)
+            if found is not None and found.size <= latest.size:
+                run, latest = other, found
+        if latest is None or latest.size >= failing.size:
+            return failing
+        return self._oracle.still_fails(latest.scenario, latest.schedule) or failing
+
+    def _tries_max(self, failing: FailingSchedule, /) -> int:
+        """Where many overrides are needed, it takes many misses to find those that are not."""
+        return max(TRIES_MAX, failing.size)
 
     def _choices(self, *arguments: Any) -> RuleChoices:  # noqa: ANN401 - as the base class
         run = RuleChoices(*arguments)

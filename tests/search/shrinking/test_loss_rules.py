@@ -1,6 +1,6 @@
 """Repeated losses become a few rules, which reports show in their own words."""
 
-from functools import cache
+from functools import cache, partial
 from typing import NamedTuple
 
 import pytest
@@ -124,6 +124,20 @@ def test_cuts_of_periods_make_a_long_run_short():
 
     assert short is oracle.best
     assert 2 * short.at_us < long_failure().time_us
+
+
+def test_messages_that_only_arrive_too_late_become_one_rule():
+    scenario = scenario_with(delay="quantiles 0.0:1ms 0.5:5ms 1.0:2s")
+    ping = partial(ChoiceKey, place=("node-0", "node-1"), what='{"type":"Ping"}')
+    late = [Choice(ping("delay", copy=copy), 599_000 - 50_000 * copy) for copy in range(1, 8)]
+    late += [Choice(ping("drop", copy=copy), answer=True) for copy in range(8, 13)]
+    oracle = Oracle(Failure.of(scenario, tuple(late), "trusts-its-peers"))
+    aligner = RuleAligner(oracle)
+
+    ruled = aligner.use_rules(oracle.best)
+
+    assert ruled.size == 8
+    assert aligner.lose_late_messages(ruled).size <= 3
 
 
 class Blinking(Node):
