@@ -249,3 +249,8 @@ def test_a_list_may_be_in_brackets_or_on_one_line(read, text):
 )
 def test_ids_times_files_and_directions_are_neither_summaries_nor_hosts(read, heading, labels):
     assert read(log(f"{heading},rtt_ms", numbers=labels)) == DELAYS_US
+
+
+def test_a_percentile_below_numbered_rows_is_no_time_label(read):
+    with pytest.raises(ScenarioError, match="99th"):
+        read(log("seq,rtt_ms") + "99th,400\n")

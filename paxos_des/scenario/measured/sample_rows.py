@@ -16,7 +16,7 @@ _PLACE = re.compile(r"(?:\w+ )?(?:region|zone|site|city|location|dc|datacenter)"
 _ADDRESS = re.compile(
     r"\d+(\.\d+){3}(:\d+)?$|[\da-f:]+::|\S+\.(com|net|org|example|lan|\w+\.[a-z]{2})$"
 )
-_ID_OR_TIME = re.compile(r"(?i)(0x)?[\da-f][\da-f-]*|\d([\d.,:/ -]|[a-z]{1,2}(?![a-z]))*")
+_ID_OR_TIME = re.compile(r"(?i)(0x)?[\da-f][\da-f-]*|\d([\d.,:/ -]|(?!th)[a-z]{1,2}(?![a-z]))*")
 """Such a label is no summary, although its form may differ from the others: `1f`, `1m0s`."""
 _STATUS = re.compile(r"\b(status|outcome|success|ok|reachable)( code)?$")
 _FAILURE = r"timed?.?out|lost|dropped|fail(ed|ure)?|error|no (reply|answer|response)|unreachable"
