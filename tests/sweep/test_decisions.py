@@ -66,6 +66,24 @@ def test_a_sweep_in_which_faults_prevent_every_decision_has_a_rate_of_zero():
     assert list(sweep({"failed_nodes": [3]}, protocol=Majority, **KEYS)["decided"]) == [0, 0]
 
 
+def test_a_protocol_that_never_rests_is_not_simulated_for_long_on_a_fast_network():
+    hops = []
+
+    class Ring(Node):
+        def on_start(self):
+            if self.name == "node-0":
+                self.on_message(None, Hello())
+
+        def on_message(self, _, token):
+            hops.append(self.now)
+            self.send(self.peers[0], token)
+
+    keys = {"delay": "100ms", "horizon": "10s", "replications": 1, "diagnose": False}
+
+    assert sweep({"nodes": [5]}, protocol=Ring, **keys)["decided"].isna().all()
+    assert len(hops) < 20_000
+
+
 def test_a_protocol_that_never_uses_learned_has_no_decision_rate():
     assert sweep({"nodes": [1]}, protocol=Silent, replications=1)["decided"].isna().all()
 
