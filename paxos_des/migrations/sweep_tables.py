@@ -30,6 +30,7 @@ from collections.abc import Container, Iterable, Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
+from paxos_des.checks.suite import CHECKS, PAXOS_CHECKS
 from paxos_des.support.diagnostics import Diagnostic, warn
 
 
@@ -39,6 +40,9 @@ def current_provenance(origin: Mapping[str, Any]) -> dict[str, Any]:
         point.setdefault("declines_clients", True)  # a sweep accepted any run without clients
         if "first_primary" not in point:  # only the name of a custom protocol contains a colon
             point["first_primary"] = ":" not in (origin["scenario"] | point["changes"])["protocol"]
+    lacks_lost_write = str(origin.get("version")).startswith(("0.13.", "0.14."))
+    if lacks_lost_write and set(origin.get("checks") or ()) == set(PAXOS_CHECKS):
+        return {**origin, "checks": list(CHECKS)}  # they meant all checks, including invariants
     return dict(origin)
 
 

@@ -27,7 +27,7 @@ from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
 FAILURE_VERSION = 7
-"""docs/formats.md says what each version adds."""
+"""CHANGELOG.md says what each version adds."""
 
 _PATH_LENGTH_MAX = 80
 _KEYS_PER_LINE = 8

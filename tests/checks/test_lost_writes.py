@@ -14,7 +14,8 @@ from paxos_des import LostWriteWarning, Node, Scenario, simulate
 from paxos_des.checks import CHECKS
 from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure, fuzz, replay_failure
-from paxos_des.sweep import sweep
+from paxos_des.sweep import rerun, sweep
+from paxos_des.sweep.provenance import ATTRIBUTE
 from paxos_des.testing import assert_safe, runs
 from paxos_des.workers.made_with import made_with
 
@@ -409,3 +410,19 @@ def test_a_selection_from_all_built_in_checks_includes_it():
 
     assert simulate(scenario(), checks=selected).verdicts["lost-write"] == "violated"
     assert simulate("duel", checks=selected).verdict == "ok"
+
+
+@pytest.mark.usefixtures("no_fresh_process")
+def test_a_search_of_paxos_passes_with_a_selection_from_all_built_in_checks():
+    selected = [name for name in CHECKS if name != "durability"]
+
+    assert fuzz(checks=selected, seeds=10, jobs=1).verdict == "ok"
+    assert fuzz(checks=["lost-write"], seeds=1, jobs=1).verdict == "unknown"
+
+
+def test_a_table_that_lists_all_checks_of_an_earlier_release_still_has_it():
+    table = sweep({}, scenario(), checks=CHECKS, replications=1, diagnose=False)
+    old = {"version": "0.14.0", "checks": [name for name in CHECKS if name != "lost-write"]}
+    table.attrs[ATTRIBUTE] = json.dumps(json.loads(table.attrs[ATTRIBUTE]) | old)
+
+    assert rerun(table, 0).verdict == "violated"
