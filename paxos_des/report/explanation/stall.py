@@ -11,6 +11,7 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from paxos_des.names import group_of
+from paxos_des.node.runtime.messages import Redirect, Refusal
 from paxos_des.report.differences import overlap
 from paxos_des.report.explanation.subject import Subject
 from paxos_des.report.explanation.watching import judged_us
@@ -26,6 +27,7 @@ _ROUND_MAX, _WAITING_MAX, _SETTERS_MAX = 10, 2, 3
 """The steps of all loops, the processes that get steps, and the steps behind their conditions."""
 _ROUNDS_TRIED, _EFFECTS_MAX = 5, 200
 """The last rounds of a loop may be incomplete. A storm of messages is not followed to its end."""
+_Steps = list[HandlerCall]
 _Question = tuple[HandlerCall, list[SendEvent]]
 
 
@@ -55,21 +57,30 @@ class Stall:
         if 0 < (deadline_us := story.run.scenario.liveness_deadline_us or 0) <= self.end_us:
             start_us = self.end_us - deadline_us  # other requests may still make progress
         self.middle_us = (start_us + self.end_us) / 2
-        self.waits = story.recorder.waits
+        waits = story.recorder.waits
+        running = {wait.process.partition(".")[0] for wait in waits if not wait.has_ended}
+        self.waits = [  # a task such as leading has merely moved to another node
+            it for it in waits if not (it.has_ended and it.is_task and it.process in running)
+        ]
         left = (entry for entry in story.entries if entry.get("action") == OUTSIDE_CORE)
         self.harmed = {entry["node"]: entry["detail"] for entry in left}  # such as "mute"
-        self.round = self._one_round(groups)
+        self._absent = {*self.harmed, *(wait.node for wait in waits if not wait.awaits)}
+        self.round, earlier = self._one_round(groups)
         self.questions: list[tuple[ProcessWait, HandlerCall, list[SendEvent]]] = []
-        self.blocking = self._of_waiting()
+        self.blocking = self._of_waiting() + earlier
 
     def is_blocked(self, wait: ProcessWait) -> bool:
         """Return whether a process has not run in the second half of the stall."""
         return bool(wait.steps) and wait.steps[-1].at_us <= self.middle_us
 
-    def _one_round(self, groups: list[list[HandlerCall]]) -> list[HandlerCall]:
-        """Return the steps of the loops. If there are too many, prefer recent ones that run lines
-        which the healthy run did not, that carry a waiting request, or that lose a message.
+    def _one_round(self, groups: list[_Steps]) -> tuple[_Steps, _Steps]:
+        """Return the steps of the recent loops, and of those that were watched only earlier. If
+        there are too many, prefer recent ones that run lines which the healthy run did not, that
+        carry a waiting request, or that lose a message.
         """
+        asked = [it for it in groups if it[0].envelope and not it[0].is_from_peer]
+        if not all(_only_sends(it[-1], Redirect) for it in asked):  # they lead somewhere
+            groups = [it for it in groups if not _only_sends(it[-1], Redirect)]
         lasts = ([call for call in it if call.is_watched][-_ROUNDS_TRIED:] for it in groups)
         starts = [max(reversed(it), key=lambda call: len(self._loop(call))) for it in lasts]
         loops, shown = [], set[object]()
@@ -93,7 +104,9 @@ class Stall:
         for loop in sorted(loops, key=interest, reverse=True):
             if not chosen or len(chosen) + len(loop) <= _ROUND_MAX:
                 chosen += loop[:_ROUND_MAX]
-        return list(dict.fromkeys(chosen))
+        steps = list(dict.fromkeys(chosen))
+        recent = [step for step in steps if step.at_us > self.middle_us] or steps
+        return recent, [step for step in steps if step not in recent]
 
     def _loop(self, start: HandlerCall, shown: Container[object] = ()) -> list[HandlerCall]:
         """Return a step for each new path through the code, with the senders of its message."""
@@ -108,17 +121,17 @@ class Stall:
         """Return the steps in which processes last asked something and got stuck, those in which a
         message of that exchange has no effect, and the step in which a process last ended.
         """
-        suspects: dict[str, _Suspect] = {}  # one for each line
+        suspects: dict[object, _Suspect] = {}  # one for each line, and one that loses a message
         candidates = [self._suspect(wait) for wait in self.waits if wait.steps]
         for one in sorted(candidates, key=attrgetter("rank"), reverse=True):
             if one.steps and len(suspects) < _WAITING_MAX:
-                suspects.setdefault(one.wait.line or one.wait.node, one)
+                suspects.setdefault((one.wait.line or one.wait.node, one.rank[1]), one)
         self.questions = [(one.wait, *one.question) for one in suspects.values() if one.question]
         queuing = {call.node for call in self.round if call.kept}
-        ends = [wait.arrivals[0] for wait in self.waits if wait.has_ended]
-        ends = [call for call in ends if call.number >= self._first or call.node in queuing]
+        ends = {it.arrivals[0]: not it.is_task for it in self.waits if it.has_ended}
+        late = [call for call in ends if call.number >= self._first or call.node in queuing]
         steps = [step for one in suspects.values() for step in one.steps]
-        steps += sorted(ends, key=attrgetter("number"))[-1:]
+        steps += sorted(late, key=lambda call: (ends[call], call.number))[-1:]
         return _distinct(step for step in steps if step.is_watched)
 
     def _suspect(self, wait: ProcessWait) -> _Suspect:
@@ -128,7 +141,8 @@ class Stall:
         question, last = self._last_question(wait), wait.steps[-1]
         effects = list(self._effects(*question)) if question else []
         is_task = wait.steps[0].kind not in (START, RESTART)  # rather than a server's loop
-        has_lost, is_blocked = any(map(self._loses, effects)), self.is_blocked(wait)
+        has_lost = any(self.is_lost(sent) for step in effects for sent in step.sent)
+        is_blocked = self.is_blocked(wait)
         is_recent = question is not None and question[0].number >= self._first
         is_open = is_recent and (is_blocked or is_task)
         if not (is_open or (has_lost and (is_recent or is_task))):
@@ -172,13 +186,21 @@ class Stall:
         receivers = self._story.origins.receivers
         return any(not receivers(one.index, node) for one in call.sent for node in one.to)
 
+    def is_lost(self, sent: SendEvent) -> bool:
+        """Return whether a message misses a node that could still take part."""
+        able = (node for node in sent.to if node not in self._absent)
+        return any(not self._story.origins.receivers(sent.index, node) for node in able)
+
     def background(self) -> Iterator[HandlerCall]:
         """Yield the last progress, where the missing value has got to, the steps that set what the
         loops and the blocked processes test, and each node's last other change.
         """
         subject = self._subject
         looping = {(call.node, call.shape) for call in self.counts if call.at_us > self.middle_us}
-        watched = [call for call in self._calls if call.is_watched]
+        watched = [it for it in self._calls if it.is_watched]
+        watched = [
+            it for it in watched if it.state_updates or not _only_sends(it, Redirect, Refusal)
+        ]
         changing = [call for call in watched if call.previous and call.updates]
         changing = [call for call in changing if (call.node, call.shape) not in looping]
         about = [call for call in changing if any(map(subject.is_about, call.updates))]
@@ -206,6 +228,10 @@ def _setters_of_tests(call: HandlerCall, changing: Sequence[HandlerCall]) -> Ite
 def _path_of(call: HandlerCall) -> object:
     """Return what a step has in common with those that do the same, on any node of its group."""
     return group_of(call.node), call.envelope and call.kind, call.statements or call.shape
+
+
+def _only_sends(call: HandlerCall, *kinds: type) -> bool:
+    return bool(call.sent) and all(type(one.message) in kinds for one in call.sent)
 
 
 def _distinct(calls: Iterable[HandlerCall]) -> list[HandlerCall]:

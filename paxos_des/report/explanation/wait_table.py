@@ -1,7 +1,7 @@
 """The beginning of a stall's report: who waits for what, and the fate of their last messages."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from math import inf
 
 from paxos_des.names import NodeId, group_of, index_of
@@ -22,18 +22,21 @@ def wait_rows(stall: Stall) -> list[Sequence[str]]:
         is_soon = wait.timer_us - stall.end_us < stall.end_us - stall.middle_us
         kind = wait.timer_us == inf, is_soon, _is_looping(wait, stall), stall.harmed.get(wait.node)
         groups[group_of(wait.node), wait.process, wait.line, wait.awaits, kind].append(wait)
-    ranked = sorted(groups.values(), key=_rank)
-    shown = sorted(ranked[:_ROWS_MAX], key=lambda it: _names([wait.node for wait in it]))
-    rows = [_row(waits, stall) for waits in shown]
+    ranked = sorted(groups.values(), key=lambda waits: _rank(waits, stall))
+    rows = [_row(waits, stall) for waits in ranked[:_ROWS_MAX]]
     if ranked[_ROWS_MAX:]:
         rows.append((f"… {len(ranked) - _ROWS_MAX:,} more", "", "", "", "", ""))
     title = f"At {format_duration(stall.end_us)}"
     return rows and [(title, "process", "line", "since", "timer", "waits for"), *rows]
 
 
-def _rank(waits: list[ProcessWait]) -> tuple[int, ...]:
-    """Put processes before timers and those that have ended, and then what few nodes do."""
-    return waits[0].has_ended, not waits[0].line, len({wait.node for wait in waits})
+def _rank(waits: list[ProcessWait], stall: Stall) -> tuple[int, ...]:
+    """Put unusual waits first, and idle loops last. Among equals, prefer what few nodes do."""
+    first = waits[0]
+    is_idle = _is_looping(first, stall) and not first.is_starved
+    is_at_home = not first.is_task and first.arrivals == first.steps  # it never waits elsewhere
+    is_usual = is_at_home or (first.has_ended and first.is_task)
+    return is_idle, not first.line, is_usual, len({wait.node for wait in waits})
 
 
 def _is_looping(wait: ProcessWait, stall: Stall) -> bool:
@@ -42,22 +45,17 @@ def _is_looping(wait: ProcessWait, stall: Stall) -> bool:
 
 def _row(waits: list[ProcessWait], stall: Stall) -> Sequence[str]:
     first, nodes = waits[0], [wait.node for wait in waits]
-    is_looping = _is_looping(first, stall)
-    since = _latest({it.arrivals[0 if is_looping else -1].at_us for it in waits if it.arrivals})
+    times_us = [wait.arrivals[-1].at_us for wait in waits if wait.arrivals]
+    since = format_duration(min(times_us)) if times_us else ""
+    since = "(keeps running)" if _is_looping(first, stall) else since
     timer = "none" if first.steps else ""
     if first.timer_us < inf:
-        timer = f"in {_latest({int(it.timer_us) - stall.end_us for it in waits})}"
+        timer = f"in {format_duration(int(min(it.timer_us for it in waits)) - stall.end_us)}"
     count = f" ({len(nodes):,} in all)" if len(nodes) > len(set(nodes)) else ""
-    since += ", loops" if is_looping else ""
     state = stall.harmed.get(first.node, "crash")
     names = _names(nodes) if state == "crash" else f"{_names(nodes)} ({state})"
-    return names, first.process + count, first.line, since, timer, first.awaits
-
-
-def _latest(times_us: Collection[int]) -> str:
-    if not times_us:
-        return ""
-    return f"{'≤ ' if len(times_us) > 1 else ''}{format_duration(max(times_us))}"
+    theft = "; an abandoned get() has taken an item" if first.is_starved else ""
+    return names, first.process + count, first.line, since, timer, first.awaits + theft
 
 
 def _names(nodes: Sequence[NodeId]) -> str:
@@ -87,9 +85,10 @@ def table_lines(rows: Sequence[Sequence[str]]) -> list[str]:
 
 
 def exchange_lines(stall: Stall, words: StepWords) -> Iterator[str]:
-    """Yield the last message of each blocked process, and what became of each copy."""
+    """Yield the last or lost message of each blocked process, and what became of each copy."""
     for wait, call, asked in stall.questions:
-        kind, message = words.kind(asked[-1]), words.message(asked[-1], _MESSAGE_SIZE)
+        last = next(filter(stall.is_lost, asked), asked[-1])
+        kind, message = words.kind(last), words.message(last, _MESSAGE_SIZE)
         sender = f"{wait.node}'s {wait.process}" if wait.line else wait.node
         yield f"{sender} last sent {message} in #{call.number}, at {format_duration(call.at_us)}:"
         fates = defaultdict[str, list[NodeId]](list)

@@ -92,7 +92,8 @@ def test_an_item_that_an_abandoned_get_takes_is_traced_to_it(wait):
     opened = run.explain(step.call.number)
 
     assert all(f"jobs.get() {where}" in text for text in (step.texts[1], opened))
-    assert ("serve", "jobs.get() (empty)") in [row[1::4] for row in told.waits]
+    awaits = "jobs.get() (empty); an abandoned get() has taken an item"
+    assert told.waits[1][1::4] == ("serve", awaits)
     assert "jobs.items = [] (changed and restored in this step)" in opened
 
 

@@ -82,11 +82,11 @@ class Ticks(Node):
         pass
 
 
-def test_a_stall_counts_a_timer_only_once():
+def test_a_stall_shows_a_timer_as_a_step_and_does_not_also_count_it():
     text = run_of(Ticks, nodes=1, requests=1, liveness_deadline="800ms").explain()
 
     assert "tick fires  (repeats without progress)" in text
-    assert len(re.findall(r"\d+ times", text)) == 1
+    assert not re.findall(r"\d+ times", text)
 
 
 class DeletesVoteLate(Acceptor):

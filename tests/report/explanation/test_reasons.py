@@ -83,7 +83,7 @@ def test_remarks_about_a_stall_are_true_if_it_is_busy_and_a_client_is_done(seed)
         faults=faults, fsync="0us", liveness_deadline="1s", horizon="1100ms",
     )  # fmt: skip
     run = simulate(scenario, schedule=simulate(scenario, seed=seed).schedule)
-    checked = checked_statements(run)
+    checked = checked_statements(run, f"{run.explain()}\n{run.first_violation}")
 
     assert {"last fault", "repeating nodes", "progress", "repeats"} <= set(checked)
 

@@ -90,6 +90,12 @@ def filtered(node):
     return node.jobs.get(lambda job: job == 2)
 
 
+def capturing(node):
+    node.jobs, node.view, offset = simpy.FilterStore(node.env), 3, 1
+    node.jobs.put(1)
+    return node.jobs.get(lambda job, scale=2: job == scale * node.view + offset)
+
+
 def full(node):
     node.jobs = simpy.Store(node.env, capacity=1)
     node.jobs.put(1)
@@ -108,6 +114,7 @@ EVENTS = {
     "closure": in_closure,
     "leaked lock": leaked_lock,
     "filtered": filtered,
+    "capturing": capturing,
     "full": full,
     "container": credits_,
     "long timeout": lambda node: node.receive(Ack, timeout=60.39),
@@ -120,7 +127,8 @@ EVENTS = {
 def test_the_table_describes_each_kind_of_event(name, snapshot):
     told = explanation_of(run_of(waiting_for(EVENTS[name])))
 
-    assert [(row[1], *row[3:]) for row in told.waits[1:]] == snapshot
+    rows = [(row[1], *row[3:5], re.sub(r"py:\d+", "py:N", row[5])) for row in told.waits[1:]]
+    assert rows == snapshot
 
 
 @pytest.mark.parametrize("name", EVENTS)
@@ -226,7 +234,7 @@ def test_a_livelock_shows_one_round_of_each_loop_and_what_set_its_condition():
         for key in (("timer beat (timeout)", True), ("Ask", True), ("Ack", False))
     )
 
-    assert row_of("lead.append", told)["since"] == "55 ms, loops"
+    assert row_of("lead.append", told)["since"] == "(keeps running)"
     assert (answered.source, asked.source) == (asked, asking)
     assert loop.count("← node-0  Ask") == 1
     assert "`self.in_flight >= 1` is true" in loop
@@ -256,7 +264,7 @@ class StartsOver(Node):
 def test_the_timeouts_of_interrupted_processes_are_neither_waits_nor_loops():
     told = explanation_of(run_of(StartsOver))
 
-    assert [row[1] for row in told.waits[1:]] == ["restart", "attempt"]
+    assert [row[1] for row in told.waits[1:]] == ["attempt", "restart"]  # idle loops come last
     assert [call.kind for call in told.found.repeated] == ["timer restart (timeout)"]
 
 
@@ -300,3 +308,73 @@ def test_a_later_response_has_its_fate_and_each_group_is_named(snapshot):
     run = run_of(groups, nodes=dict.fromkeys(groups, 1), clients_ask="asker", faults=faults)
 
     assert explanation_of(run).exchanges == snapshot
+
+
+class GivesUp(Node):
+    """node-0 stops watching. Its turn to lead ends too, but node-1 has taken over."""
+
+    def on_start(self):
+        self.env.process(self.watch())
+
+    def on_request(self, request): ...
+
+    def watch(self):
+        yield self.sleep(0.01)
+        self.env.process(self.lead())
+        while True:
+            yield self.sleep(0.02)
+            if self.name == "node-0":
+                break
+            self.send(self.peers, Ask(1))
+
+    def lead(self):
+        yield self.sleep(0.01 if self.name == "node-0" else 9)
+
+    def on_message(self, sender, message):
+        if type(message) is Ask:
+            is_newer = message.number > self.newest()
+            if is_newer:
+                self.send(sender, Ack(message.number))
+
+    def newest(self):
+        return len(self.nodes) + 5
+
+
+def test_an_ended_process_has_its_line_unless_its_task_runs_on_another_node():
+    told = explanation_of(run_of(GivesUp, nodes=2))
+    line = GivesUp.watch.__code__.co_firstlineno + 6
+
+    assert told.waits[1][:4] == ("node-0", "watch", f"test_stalls.py:{line}", "30 ms")
+    assert row_of("lead", told)["nodes"] == "node-1"
+
+
+def test_a_flag_comes_with_the_lines_that_compute_it():
+    told = explanation_of(run_of(GivesUp, nodes=2))
+    (step,) = (
+        it
+        for it in told.moments
+        if it.call in told.found.repeated and it.call.envelope and it.call.is_from_peer
+    )
+
+    assert [statement.text for statement in step.quoted] == [
+        "return len(self.nodes) + 5",
+        "is_newer = message.number > self.newest()",
+        "is_newer",
+    ]
+
+
+class ReportsOnce(Node):
+    def run(self):
+        yield self.sleep(0.01 if self.name == "node-0" else 0.1)
+        self.send("node-1", Ack(1))
+        self.send(self.peers, Ask(1))
+        yield self.env.event()
+
+
+def test_a_message_lost_on_a_link_comes_before_one_for_a_crashed_node(snapshot):
+    faults = [
+        {"at": "1ms", "crash": "node-2"},
+        {"at": "5ms", "cut": ["node-0", "node-1"], "duration": "10ms"},
+    ]
+
+    assert explanation_of(run_of(ReportsOnce, nodes=3, faults=faults)).exchanges == snapshot

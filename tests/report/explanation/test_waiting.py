@@ -49,7 +49,7 @@ def test_it_says_who_waits_where_since_when_and_what_is_kept(seed):
     told = assert_explained(run_of(Stuck, seed, request_timeout="50ms", delay="uniform 1ms 4ms"))
 
     line = Stuck.collect.__code__.co_firstlineno + 2
-    since = f"≤ {format_duration(max(SINCE.values()))}"
+    since = format_duration(min(SINCE.values()))
     row = "node-0 to 2", "serve.collect", f"test_waiting.py:{line}", since, "none", "Ack"
     assert told.waits[1] == row
     assert told.waits[2][1::4] == ("(inbox)", "(holds unreceived Request)")
@@ -193,7 +193,7 @@ class StuckInTurn(Node):
 def test_all_nodes_that_are_stuck_on_one_line_are_named():
     (row,) = assert_explained(run_of(StuckInTurn, request_timeout="50ms")).waits[1:]
 
-    assert row[::3] == ("node-0 to 2", "≤ 30 ms")
+    assert row[::3] == ("node-0 to 2", "10 ms")
 
 
 class NeedsBoth(Node):
