@@ -4,8 +4,6 @@ SimPy does not cancel a `get()` when its process is interrupted, or when it lose
 timeout. It stays in the store's queue and takes the next item, in a step that shows no change.
 """
 
-import ast
-import linecache
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
@@ -22,6 +20,7 @@ from simpy.resources.store import StoreGet
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.report.snapshots import node_attributes, process_frames, snapshot_of
+from paxos_des.report.steps.statements import expression_of
 from paxos_des.report.value_text import describe_data
 from paxos_des.sim.node_env.env_processes import EnvProcesses
 from paxos_des.sim.node_env.tracebacks import frames_of
@@ -146,14 +145,8 @@ def describe_filter(function: object) -> str:
     """Quote the condition of a filter, with the values that it has captured."""
     if not isinstance(function, FunctionType):
         return ""
-    code, tree = function.__code__, ast.Module([], [])
-    with suppress(SyntaxError):
-        tree = ast.parse("".join(linecache.getlines(code.co_filename, function.__globals__)))
-    found = [it for it in ast.walk(tree) if isinstance(it, ast.Lambda | ast.FunctionDef)]
-    found = [it for it in found if getattr(it, "name", "<lambda>") == code.co_name]
-    found = [it for it in found if it.lineno == code.co_firstlineno]
-    if len(found) != 1:
-        return ""
+    code = function.__code__
+    text = expression_of(code, function.__globals__) or code.co_name
     names = reversed(code.co_varnames[: code.co_argcount])
     values = dict(zip(names, reversed(function.__defaults__ or ()), strict=False))
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
@@ -162,8 +155,5 @@ def describe_filter(function: object) -> str:
     for name, node in [it for it in values.items() if issubclass(type(it[1]), Node)]:
         del values[name]
         values |= {f"{name}.{it}": vars(node)[it] for it in code.co_names if it in vars(node)}
-    body = found[0].body
-    text = ast.unparse(ast.Module(body, []) if isinstance(body, list) else body)
-    text = code.co_name if "\n" in text else text.removeprefix("return ")
     said = ", ".join(f"{name} = {describe_data(snapshot_of(it))}" for name, it in values.items())
     return f" `{text}`, with {said}," if said else f" `{text}`"
