@@ -118,6 +118,7 @@ class FaultWatch:
 
     last_us = 0
     left: frozenset[Hold] = frozenset()
+    sent: tuple[int, ...] = ()  # messages by type; a fault without an effect changes none
     answered_us = outside_us = inf  # the first answer, and the first node outside the core
 
     def observe(self, cluster: Cluster) -> None:
@@ -135,7 +136,7 @@ class FaultWatch:
             self.answered_us = min(self.answered_us, event.time_us)
 
     def finish(self, cluster: Cluster) -> None:
-        injector = cluster.fault_injector
+        injector, self.sent = cluster.fault_injector, tuple(cluster.network.sent_by_type.values())
         failed = (("fail", (name,)) for name, one in cluster.machines.items() if one.is_failed)
         self.left = frozenset((*failed, *(() if injector is None else injector.holds)))
 

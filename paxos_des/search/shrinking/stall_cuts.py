@@ -7,6 +7,7 @@ run has other times, and may miss the moment that the bug needs.
 
 from collections.abc import Sequence, Sized
 from contextlib import suppress
+from math import inf
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.faults import Fault
@@ -48,14 +49,19 @@ class StallCutter:
         return failing
 
     def remove_faults(self, failing: FailingSchedule) -> FailingSchedule:
-        """Remove faults and other overrides that are no times, the late ones first."""
+        """Remove faults and other overrides that are no times, the late ones first.
+
+        If that is slow, short faults go first: most have met no message, so many can go at once.
+        """
+        is_slow = self._oracle.is_slow(failing)
 
         def remove(it: FailingSchedule, part: Sequence[Choice]) -> FailingSchedule | None:
             left = without(it.schedule, part)
             return self._with_any_seed(it.scenario, left, _tries(part, removable(it)))
 
         def removable(it: FailingSchedule) -> list[Choice]:
-            return [one for one in reversed(it.schedule) if one.key.kind not in _DRAWN]
+            found = [one for one in reversed(it.schedule) if one.key.kind not in _DRAWN]
+            return sorted(found, key=_duration_us) if is_slow else found
 
         return remove_parts(failing, removable, remove)
 
@@ -92,6 +98,10 @@ class StallCutter:
         found = oracle.first_failing(others)
         self._unlucky_events = 0 if found else self._unlucky_events + oracle.events - began_at
         return found
+
+
+def _duration_us(override: Choice) -> float:
+    return (fault.duration_us or inf) if (fault := fault_of(override)) else inf
 
 
 def _tries(removed: Sized, whole: Sized) -> int:

@@ -1,5 +1,6 @@
 """Failures of progress with a hundred faults become small in few events, and stay the same bug."""
 
+from dataclasses import replace
 from functools import cache
 
 import pytest
@@ -9,10 +10,13 @@ from sizes import sized
 from experiments.shrinking.protocols import AcknowledgesOnce, NeverCatchesUp
 from experiments.viewstamped.vr import Replica
 from paxos_des import Scenario, simulate
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import with_default_seed
+from paxos_des.search.shrinking.oracle import BudgetExhaustedError, Oracle
 from paxos_des.search.shrinking.shrink import shrink
+from paxos_des.search.shrinking.stall_cuts import StallCutter
 from paxos_des.search.shrinking.stall_resampling import closer_together
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
@@ -58,6 +62,26 @@ def test_a_gain_with_a_short_deadline_is_kept_when_the_budget_ends():
 
     assert not shrunk.is_minimal
     assert len(shrunk.failure.schedule) < shrunk.before / 10
+
+
+@pytest.mark.quality
+def test_a_slow_pass_removes_short_faults_first_and_keeps_its_gains_when_the_budget_ends():
+    small = shrink(stall_of(AcknowledgesOnce, 2)).failure
+    needless = [
+        injection(1_000 + step, Fault(1_001 * step, "cut", ("node-0", "node-1"), 1).to_text())
+        for step in range(1, 160)
+    ]
+    schedule = tuple(needless)
+    for number, needed in enumerate(small.schedule):
+        schedule = (*schedule[: 16 * number], needed, *schedule[16 * number :])
+    oracle = Oracle(replace(small, schedule=schedule), runs_max=20)
+    oracle.begin()
+    assert oracle.best.size >= len(schedule)
+
+    with pytest.raises(BudgetExhaustedError):
+        oracle.run_pass("faults", StallCutter(oracle).remove_faults, oracle.best)
+
+    assert oracle.best.size < len(schedule) / 3
 
 
 class NeverCounts(Replica):
