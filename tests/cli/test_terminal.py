@@ -74,8 +74,8 @@ def test_a_counterexample_has_colours_and_an_ascii_fallback():
     coloured = at_a_terminal(100, "show", "volatile-vote")
     plain = at_a_terminal(100, "show", "volatile-vote", NO_COLOR="1", PYTHONIOENCODING="ascii")
 
-    assert "False → \x1b[36mTrue\x1b[0m" in coloured
-    assert "False -> True" in plain
+    assert "votes[0] = \x1b[36mVoted(" in coloured
+    assert "slot=0, ...) ->" in " ".join(plain.split())
     assert "acceptor-2 <- leader-1" in plain
     assert "\x1b" not in plain
 
