@@ -109,7 +109,7 @@ newest:
 install-oldest:
 	@true
 test browser:
-	@echo ran $@; false
+	@echo ran $@; $(if $(filter $@,$(FAILING)),false)
 slow:
 	@echo ran $@; $(if $(BESIDE),cat to-slow; echo > to-oldest;) echo "cost:    9.0 CPU-s  cheap"
 oldest:
@@ -119,7 +119,7 @@ oldest:
 
 @pytest.fixture
 def run_ci(tmp_path):
-    """Run the real script with a Makefile in which two stages fail."""
+    """Run the real script with a Makefile in which the stages named in FAILING fail."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     (tmp_path / "Makefile").write_text(MAKEFILE)
     for pipe in ("to-slow", "to-oldest"):
@@ -135,11 +135,17 @@ def run_ci(tmp_path):
     return run
 
 
-def test_all_stages_run_and_the_failed_ones_are_reported_together(run_ci):
-    done = run_ci()
+def test_a_failed_test_stage_ends_the_run_without_waiting_for_oldest(run_ci):
+    done = run_ci(FAILING="test", BESIDE="oldest waits for slow, which never starts")
+
+    assert (done.returncode, re.findall(r"ran (?!newest)(\w+)", done.stdout)) == (1, ["test"])
+
+
+def test_after_another_failure_all_stages_run_and_the_failed_one_is_named(run_ci):
+    done = run_ci(FAILING="browser")
 
     assert (done.returncode, re.findall(r"ran (?!newest)(\w+)", done.stdout)) == (1, STAGES)
-    assert done.stdout.endswith(".ci/run test browser\n")
+    assert done.stdout.endswith(".ci/run browser\n")
 
 
 def test_oldest_runs_beside_the_other_stages_and_all_costs_are_reported(run_ci):
