@@ -19,6 +19,7 @@ from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums, Unsafe
 from paxos_des.scenario import parse
 from paxos_des.scenario.delay_syntax import AnyDelay
 from paxos_des.scenario.key_hints import hint_for, split_name
+from paxos_des.scenario.key_roles import Role
 from paxos_des.scenario.keys import Count
 from paxos_des.scenario.parse import (
     Duration,
@@ -154,87 +155,91 @@ AnyQuorums = parse.WrittenAs[QuorumConfig, "text or table", quorums]
 class PaxosSettings(ProtocolSettings):
     """The keys that a scenario has if its protocol is Multi-Paxos or a variant."""
 
-    acceptors: Annotated[int, Meta(ge=1, le=1000)] = 5
+    acceptors: Annotated[int, Meta(ge=1, le=1000), Role.SIZE] = 5
     """Number of acceptors. For a custom protocol, it [sets `nodes`](nodes.md#several-kinds-of-node)
     instead, which defaults to 3.
     """
-    leaders: Annotated[int, Meta(ge=1, le=100)] = 2
+    leaders: Annotated[int, Meta(ge=1, le=100), Role.SIZE] = 2
     """Number of leaders. Each is a proposer and a learner. The one that proposes is the *primary*.
     """
-    standby_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
+    standby_acceptors: Annotated[int, Meta(ge=0, le=1000), Role.SIZE] = 0
     """Number of spare acceptors, which participate once a reconfiguration adds them."""
-    failed_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
+    failed_acceptors: Annotated[int, Meta(ge=0, le=1000), Role.FAILED_COUNT] = 0
     """Number of acceptors that fail."""
-    failed_leaders: Annotated[int, Meta(ge=0, le=100)] = 0
+    failed_leaders: Annotated[int, Meta(ge=0, le=100), Role.FAILED_COUNT] = 0
     """Number of leaders that fail."""
-    initial_primaries: Literal["highest", "all", "none"] | tuple[Text, ...] = "highest"
+    initial_primaries: Annotated[
+        Literal["highest", "all", "none"] | tuple[Text, ...], Role.DESIGN
+    ] = "highest"
     """Leaders that start as primary: `highest` (the last one), `all`, `none`, or a list."""
-    phase1: Literal["per-slot", "stable"] = "stable"
+    phase1: Annotated[Literal["per-slot", "stable"], Role.DESIGN] = "stable"
     """With `stable`, a primary runs phase 1 (Prepare and Promise) once for all slots of the log.
     With `per-slot`, it runs phase 1 for each slot.
     """
-    reconfigurations: tuple[Change, ...] = ()
+    reconfigurations: Annotated[tuple[Change, ...], Role.MEMBERSHIP] = ()
     """List of membership changes, each with a time `at` and one of `add = "acceptor-5"`,
     `remove = "acceptor-0"` or `replace = ["acceptor-0", "acceptor-5"]`.
     """
-    reconfiguration_lag: Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"] = "never"
+    reconfiguration_lag: Annotated[
+        Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"], Role.DESIGN
+    ] = "never"
     """Number of slots after which a chosen reconfiguration takes effect."""
-    window: Count = 100
+    window: Annotated[Count, Role.DESIGN] = 100
     """Pipelining limit: the maximum number of slots in flight, with `phase1 = "stable"`."""
-    batch_size: Annotated[int, Meta(ge=1, le=10_000)] = 1
+    batch_size: Annotated[int, Meta(ge=1, le=10_000), Role.DESIGN] = 1
     """Maximum number of requests per slot."""
-    batch_wait_us: parse.DurationOrZero = 1_000
+    batch_wait_us: Annotated[parse.DurationOrZero, Role.DESIGN] = 1_000
     """Maximum time that the primary delays a request to fill a batch."""
-    quorums: AnyQuorums = QuorumConfig()
+    quorums: Annotated[AnyQuorums, Role.DESIGN] = QuorumConfig()
     """Which acceptors form a quorum. `flexible 4 2` requires any four in phase 1 and any two in
     phase 2. `grid ROWS COLUMNS` requires a row in phase 1 and a column in phase 2. To allow quorums
     that need not intersect, write `unsafe` instead of `flexible`.
     """
-    max_slots: Count | Literal["unbounded"] = "unbounded"
+    max_slots: Annotated[Count | Literal["unbounded"], Role.DESIGN] = "unbounded"
     """Leaders propose only in slots below this number."""
-    heartbeats: Literal["on", "off"] = "on"
+    heartbeats: Annotated[Literal["on", "off"], Role.DESIGN] = "on"
     """With `on`, the primary sends heartbeats, and another leader takes over if they stop. With
     `off`, it sends none.
     """
-    heartbeat_interval_us: Duration = 1_000_000
+    heartbeat_interval_us: Annotated[Duration, Role.DESIGN] = 1_000_000
     """Time between two heartbeats."""
-    heartbeat_timeout: AnyDelay = Constant(2_000_000)
+    heartbeat_timeout: Annotated[AnyDelay, Role.DESIGN] = Constant(2_000_000)
     """Election timeout: how long a leader waits for a heartbeat before taking over. If you give a
     distribution, it is resampled after each heartbeat.
     """
-    elections: Literal["highest-index", "highest-ballot"] = "highest-index"
+    elections: Annotated[Literal["highest-index", "highest-ballot"], Role.DESIGN] = "highest-index"
     """Which primary the other leaders follow if there are several: the one with the
     `highest-index`, or the one with the `highest-ballot`.
     """
-    retransmit_timeout_us: Duration = 500_000
+    retransmit_timeout_us: Annotated[Duration, Role.DESIGN] = 500_000
     """How long a leader waits before resending an unanswered message. The actual wait can be up to
     twice this.
     """
-    backoff_min_us: Duration = 10_000
+    backoff_min_us: Annotated[Duration, Role.DESIGN] = 10_000
     """Minimum back-off before a rejected leader tries a higher ballot. Doubles with each
     rejection.
     """
-    backoff_max_us: Duration = 50_000
+    backoff_max_us: Annotated[Duration, Role.DESIGN] = 50_000
     """Maximum back-off. Doubles with each rejection."""
-    gap_timeout_us: Duration = 1_000_000
+    gap_timeout_us: Annotated[Duration, Role.DESIGN] = 1_000_000
     """Time after which the primary fills a gap in its log with a no-op."""
-    catch_up_interval_us: Duration = 500_000
+    catch_up_interval_us: Annotated[Duration, Role.DESIGN] = 500_000
     """Interval between a leader's attempts to fetch values it missed."""
-    catch_up_batch: Annotated[int, Meta(ge=1, le=10**6)] = 500
+    catch_up_batch: Annotated[int, Meta(ge=1, le=10**6), Role.DESIGN] = 500
     """Maximum number of values per catch-up message."""
-    snapshot_interval: Count | Literal["never"] = "never"
+    snapshot_interval: Annotated[Count | Literal["never"], Role.DESIGN] = "never"
     """Number of slots between snapshots. Enables log compaction."""
-    peer_timeout_us: Duration = 10_000_000
+    peer_timeout_us: Annotated[Duration, Role.DESIGN] = 10_000_000
     """How long a leader can be silent before log compaction stops waiting for its snapshot."""
-    reads: Literal["log", "lease"] = "log"
+    reads: Annotated[Literal["log", "lease"], Role.DESIGN] = "log"
     """With `log`, a read takes a slot, like a write. With `lease`, a primary that holds a lease
     answers reads from its own state.
     """
-    lease_duration_us: Duration = 500_000
+    lease_duration_us: Annotated[Duration, Role.DESIGN] = 500_000
     """Time for which an acceptor grants a lease."""
-    max_clock_drift: Probability = 0.01
+    max_clock_drift: Annotated[Probability, Role.DESIGN] = 0.01
     """Leases are safe as long as every clock runs at a rate of 1 ± this number."""
-    check_quorum: Literal["on", "off"] = "off"
+    check_quorum: Annotated[Literal["on", "off"], Role.DESIGN] = "off"
     """With `on`, a leader becomes and stays primary only if a quorum answers it within
     `heartbeat_timeout`.
     """
