@@ -1,4 +1,4 @@
-"""Without a model, an acknowledged write that no node learns violates `lost-write`."""
+"""An acknowledged write that no node learns violates `lost-write`."""
 
 import json
 import warnings
@@ -90,26 +90,15 @@ def test_a_write_is_lost_if_the_log_moves_past_it(result):
     assert [one["event"] for one in run.violations[0].entries] == ["invoke", "complete", "learn"]
 
 
-def test_a_reply_that_a_later_one_contradicts_is_no_acknowledgement():
-    class Declines(Server):
-        def log(self, slot, request):
-            yield from super().log(slot, request)
-            self.reply(request, "done")  # as if an earlier attempt had got through
-
-    run = simulate(scenario(Declines, delay="1ms", params={"usual": "busy", "skipped": "busy"}))
-
-    assert run.verdicts["lost-write"] == "ok"
-
-
 def test_a_write_is_lost_even_if_the_workload_never_ends():
     endless = scenario(requests=1_000, delay="100ms", request_timeout="1s", horizon="1s")
 
     assert "client-0 #1" in simulate(endless).lost_write
 
 
-def test_the_last_write_is_lost_only_if_the_run_continues():
-    assert simulate(scenario(params={"skips": 2})).ok
-    assert "client-0 #2" in simulate(scenario(params={"skips": 2}, grace_period="2s")).lost_write
+def test_the_last_write_is_lost_unless_a_longer_run_learns_it():
+    assert "client-0 #2" in simulate(scenario(params={"skips": 2})).lost_write
+    assert simulate(scenario(Postpones, params={"skips": 2})).ok
 
 
 @pytest.mark.parametrize("protocol", [Server, Postpones])
@@ -230,11 +219,13 @@ class Rewrites(Node):
 def test_a_write_that_may_be_logged_in_another_form_is_unknown(form):
     run = simulate(scenario(Rewrites, params={"form": form}))
 
-    assert run.verdicts["lost-write"] == ("violated" if form == "no-op" else "unknown")
+    assert run.verdicts["lost-write"] == {"no-op": "violated", "operation": "ok"}.get(
+        form, "unknown"
+    )
 
 
 def test_a_log_without_requests_is_not_checked():
-    run = simulate(scenario(Rewrites, params={"which": -1}, grace_period="2s"))
+    run = simulate(scenario(Rewrites, params={"which": -1, "form": "bytes"}, grace_period="2s"))
 
     assert run.ok
     assert "lost-write" not in run.verdicts
@@ -243,11 +234,14 @@ def test_a_log_without_requests_is_not_checked():
 @pytest.mark.parametrize(
     ("usual", "refusal"), [("none", "busy"), ("ok", "none"), ("slot", "code"), ("ok", "busy")]
 )
-def test_a_refusal_is_not_a_lost_write(usual, refusal):
-    assert simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write is None
+def test_every_reply_is_an_acknowledgement(usual, refusal):
+    assert (
+        "self.refuse" in simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write
+    )
 
 
-@pytest.mark.parametrize(("result", "verdict"), [("ok", "violated"), ("none", "unknown")])
+@pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
+@pytest.mark.parametrize(("result", "verdict"), [("ok", "violated"), ("none", "ok")])
 def test_a_repetition_is_lost_if_the_protocol_logs_repetitions(result, verdict):
     run = simulate(scenario(Increments, params={"usual": result, "skipped": result}))
 
@@ -312,8 +306,8 @@ def test_a_write_is_lost_whatever_its_name_and_its_acknowledgement_are():
 
 
 def test_an_operation_that_may_be_a_write_is_reported_as_unchecked():
-    with pytest.warns(LostWriteWarning, match="not checked for 'add'"):
-        assert simulate(scenario(SkipsRepeats, grace_period="2s")).verdict == "unknown"
+    with pytest.warns(LostWriteWarning, match="not checked for 'increment'"):
+        assert simulate(scenario(Increments, grace_period="2s")).ok
 
 
 @pytest.mark.sampled(every=2)
@@ -321,7 +315,7 @@ def test_an_operation_that_may_be_a_write_is_reported_as_unchecked():
 def test_a_search_says_that_custom_operations_may_be_unchecked(kind):
     options = "--protocol", scenario(kind).protocol, "--set", "nodes=1", "--seeds", "0:1"
 
-    assert ("lost writes, unless" in in_process("fuzz", *options)[1]) == (kind is Saves)
+    assert ("lost writes, of" in in_process("fuzz", *options)[1]) == (kind is Saves)
 
 
 class Deletes(Server):
@@ -336,40 +330,13 @@ class Deletes(Server):
 def test_a_conditional_write_that_skips_the_log_is_not_called_lost():
     deletes = scenario(Deletes, requests=5, params={"skips": 2})
 
-    assert simulate(deletes).verdict == "unknown"
-    assert simulate(deletes, ignore="unchecked-write").ok
+    assert simulate(deletes).ok
 
 
 def test_an_explanation_has_no_steps_of_the_confirming_run():
     steps = simulate(scenario()).explain(node="node-0")
 
     assert steps.count("node-0 starts") == 1
-
-
-class Scripted(Node):
-    """Gives the listed results in turn, and does not log the third request."""
-
-    params = {"results": "[]"}  # noqa: RUF012
-
-    def on_request(self, request):
-        if request.number != 2:
-            self.learned(request.number - (request.number > 2), request)
-        self.reply(request, json.loads(self.params["results"])[request.number])
-
-
-@pytest.mark.parametrize(
-    ("results", "verdict"),
-    [
-        ([["ok", None], ["ok", 0], ["ok", 1], ["ok", 1]], "violated"),
-        ([{"error": None}, {"error": None}, {"error": 503}, {"error": None}], "ok"),
-        ([{"slot": 0}, {"slot": 1}, {"slot": None}, {"slot": 2}], "ok"),
-        ([None, 100, None, 101], "ok"),
-    ],
-)
-def test_an_acknowledgement_may_hold_none_in_place_of_an_old_value(results, verdict):
-    run = simulate(scenario(Scripted, requests=4, params={"results": json.dumps(results)}))
-
-    assert run.verdicts["lost-write"] == verdict
 
 
 MIXED = """
@@ -388,8 +355,8 @@ class Ledger(Node):
 
 
 @pytest.mark.usefixtures("no_fresh_process", "few_similar_runs")
-@pytest.mark.parametrize(("edit", "verdict"), [("1:  # a comment", "unknown"), ("-1:", "ok")])
-def test_a_write_that_only_an_earlier_release_saw_lost_needs_a_fix(edit, verdict, tmp_path):
+@pytest.mark.parametrize(("edit", "verdict"), [("1:  # a comment", "violated"), ("-1:", "ok")])
+def test_a_write_that_an_earlier_release_saw_lost_needs_a_fix(edit, verdict, tmp_path):
     code, file = tmp_path / f"ledger_{verdict}.py", tmp_path / "lost.json"
     code.write_text(MIXED)
     run = simulate(scenario(str(code), liveness_deadline="none"), schedule=())

@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given, settings
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.errors import NotSimulatedError
 from paxos_des.search import Failure, explore, fuzz, replay_failure
 from paxos_des.sweep import sweep
 from paxos_des.testing import assert_safe, runs
@@ -176,9 +175,18 @@ def test_local_reads_are_served_without_a_quorum(code):
     assert swept(code.Store, **keys) == ("ok", pytest.approx(0.5, abs=0.1))
 
 
-@pytest.mark.parametrize("name", ["Sheds", "ShedsWithoutLog", "Throttles", "GivesUp"])
+@pytest.mark.parametrize("name", ["ShedsWithoutLog", "GivesUp"])
 def test_a_reply_that_may_be_a_refusal_leaves_the_availability_unknown(code, name):
     assert swept(getattr(code, name), ignore="nothing-learned") == ("unknown", -1)
+
+
+def test_a_write_that_is_shed_with_a_reply_is_lost(code):
+    assert swept(code.Sheds) == ("violated", -1)
+
+
+@misleading
+def test_a_write_that_is_declined_at_random_is_lost(code):
+    assert swept(code.Throttles) == ("violated", -1)
 
 
 @pytest.mark.parametrize("clients", [1, 3])
@@ -213,11 +221,11 @@ def test_operations_need_not_have_names_or_be_tuples(code):
 
     code.Throttles.operations, code.Throttles.on_request = [5, (1, 2), (1, 3)], on_request
 
-    assert swept(code.Throttles, nodes=1) == ("unknown", -1)
+    assert swept(code.Throttles, nodes=1) == ("violated", -1)
 
 
 def test_a_waiver_counts_every_reply(code):
-    assert swept(code.Sheds, ignore="unmarked-refusal") == ("ok", 1)
+    assert swept(code.GivesUp, ignore=["unmarked-refusal", "nothing-learned"]) == ("ok", 1)
 
 
 def test_a_refused_request_is_late(code):
@@ -246,17 +254,14 @@ def test_a_protocol_that_never_learns_is_judged_by_its_invariants(code):
 
 
 def test_replies_hide_no_stuck_cluster_in_a_run(code):
-    names = "Store", "Validates", "Sheds", "ShedsWithoutLog", "Refuses"
+    names = "Store", "Validates", "Sheds", "Refuses"
 
-    verdicts = [
-        simulate(Scenario(protocol=getattr(code, one), **STUCK), ignore="nothing-learned").verdict
-        for one in names
-    ]
+    verdicts = [simulate(Scenario(protocol=getattr(code, one), **STUCK)).verdict for one in names]
 
-    assert verdicts == ["ok", "ok", "unknown", "unknown", "violated"]
+    assert verdicts == ["ok", "ok", "violated", "violated"]
 
 
-@pytest.mark.parametrize(("name", "verdict"), [("Validates", "ok"), ("Sheds", "unknown")])
+@pytest.mark.parametrize(("name", "verdict"), [("Validates", "ok"), ("Sheds", "violated")])
 @misleading
 def test_replies_hide_no_stuck_cluster_in_a_search(code, name, verdict):
     report = fuzz(
@@ -267,14 +272,9 @@ def test_replies_hide_no_stuck_cluster_in_a_search(code, name, verdict):
 
 
 @pytest.mark.parametrize(
-    ("result", "verdict"),
-    [
-        (lambda decided: decided.operation, "ok"),
-        (lambda decided: decided.operation[-1], "ok"),
-        (lambda decided: -1 if decided.operation[-1] else 0, "unknown"),
-    ],
+    "result", [lambda decided: decided.operation, lambda decided: decided.operation[-1]]
 )
-def test_a_single_decree_may_be_the_reply_to_every_request(result, verdict):
+def test_a_single_decree_may_be_the_reply_to_every_request(result):
     class Decides(Node):
         decided = None
 
@@ -290,7 +290,7 @@ def test_a_single_decree_may_be_the_reply_to_every_request(result, verdict):
 
     report = fuzz(Scenario(protocol=Decides, **keys), 2, strategy="random-delays", jobs=1)
 
-    assert report.verdict == verdict
+    assert report.verdict == "ok"
 
 
 @pytest.mark.usefixtures("few_similar_runs")
@@ -314,5 +314,5 @@ def test_replies_hide_no_stuck_cluster_in_a_test(code):
         test()
 
     check(code.Validates)
-    with pytest.raises(NotSimulatedError, match="unmarked-refusal"):
+    with pytest.raises(AssertionError, match="refuse"):
         check(code.Sheds)

@@ -28,7 +28,6 @@ from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.shrinking.choice_passes import simpler_faults
 from paxos_des.search.shrinking.scenario_passes import other_numbers
 from paxos_des.search.shrinking.shrink import shrink
-from paxos_des.support.diagnostics import SESSION_POLICIES, Policy
 from paxos_des.testing import runs, strategies
 
 FIRST_SEEDS = {"truncation-lost-in-crash": 236}
@@ -94,17 +93,8 @@ def test_a_mutant_is_found_and_passes_after_its_fix(find, name):
     assert_needs_its_bug(find(bug, first_seed), bug.twin)
 
 
-@pytest.fixture
-def aborts_are_results(name):
-    """Two-phase commit replies "abort" only after a fault, so that looks like a refusal."""
-    ignored = ["unmarked-refusal"] if name in ("HastyCoordinator", "ImpatientParticipant") else []
-    SESSION_POLICIES.append(Policy.of(ignored, (), strict=False).over(SESSION_POLICIES[-1]))
-    yield
-    SESSION_POLICIES.pop()
-
-
 @pytest.mark.sampled(every=9)
-@pytest.mark.usefixtures("few_similar_runs", "aborts_are_results")
+@pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", sized(ci=MISTAKES_OF_EACH_PROTOCOL, full=MISTAKES))
 @saved_and_searched
 def test_a_mistake_is_found_and_passes_after_its_fix(find, name):
