@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.detection.bugs import BUGS, Bug, bugs_named
-from experiments.detection.kinds import PARTS
+from experiments.detection.kinds import parts
 from experiments.detection.report import Results, report
 from experiments.detection.search import SEEDS_APART, Job, config_of
 from experiments.detection.versions import ROOT, checkout_of, result_name, search_with
@@ -43,7 +43,7 @@ def make_parser(doc: str | None, **defaults: object) -> ArgumentParser:
     add("--beside", metavar="COMMIT", help="the baseline: a commit or a checkout's directory")
     add("--commit", help="measure this instead of the working tree")
     add("--strategies", default=DEFAULT, metavar="A,B,…", help="the strategies to compare")
-    add("--without", action="append", choices=PARTS, help="also search without this part")
+    add("--without", action="append", choices=parts(), help="also search without this part")
     add("--searches", "--rounds", type=positive, default=1, help="searches per bug")
     add("--seed", type=int, default=1, metavar="N", help="start at seed N x 1,000,000")
     add("--first-seed", type=int, help="start at this seed instead")

@@ -13,7 +13,7 @@ from unittest.mock import patch
 
 import msgspec
 
-from experiments.detection.kinds import naming_kinds, without_part
+from experiments.detection.kinds import without_part
 from experiments.detection.proofs import Proof
 from paxos_des import Scenario
 from paxos_des.checks.check import Violation
@@ -147,9 +147,10 @@ def _measure(job: Job, worker: Worker) -> tuple[Result, Attempt | None]:
     def timed(seed: int) -> Attempt:
         nonlocal first, failures
         start_s = time.process_time()
-        attempt, kind = with_kind(attempt_seed, seed)
+        attempt = attempt_seed(seed)
         end_s = time.process_time()
         has_failed = job.counts_stuck if _stall_of(attempt) else bool(attempt.violation)
+        kind = getattr(attempt, "kind", "") or job.strategy  # an older commit names no kinds
         result.samples.append(Sample(kind, max(end_s - start_s, LEAST_S), has_failed))
         if (has_failed and not failures) or (_stall_of(attempt) and first is None and not job.twin):
             first = attempt
@@ -161,7 +162,6 @@ def _measure(job: Job, worker: Worker) -> tuple[Result, Attempt | None]:
         return attempt
 
     with (
-        naming_kinds() as with_kind,
         patch.object(Simulation, "finish", counted),
         patch.object(worker, "_strategy", SimpleNamespace(attempt=timed)),
         interrupted_after(OVERRUN * job.seconds) as interrupts,

@@ -153,7 +153,7 @@ def test_the_command_of_fuzz_repeats_the_run(scenario, first, strategy):
 @pytest.mark.unbudgeted("main use")
 @pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
 def test_runs_of_later_rounds_are_repeated(monkeypatch):
-    monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_WORK", 1)
+    monkeypatch.setattr("paxos_des.search.fuzzing.strategies.random_runs.ROUND_WORK", 1)
     monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.KNOWN_IN_A_ROW_MAX", 1000)
     in_process("fuzz", *DUEL, "--seeds", "3:140", "--jobs", "1", "--out", "found")
     failures = [Failure.load(file) for file in Path("found/not-shrunk").iterdir()]

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from experiments.detection import run
 from experiments.detection.bugs import BUGS, GROUPS, HELD_OUT, bugs_named
-from experiments.detection.kinds import PARTS, without_part
+from experiments.detection.kinds import parts, without_part
 from experiments.detection.proofs import proof_of
 from experiments.detection.rates import Rate, mean_ratio, ratio
 from experiments.detection.report import report
@@ -117,11 +117,11 @@ def test_a_stuck_run_counts_only_for_a_liveness_bug():
 
 
 def test_a_disabled_part_makes_no_runs():
-    whole, without = (search(replace(JOB, without=part))[0] for part in (None, "lasting faults"))
+    whole, without = (search(replace(JOB, without=part))[0] for part in (None, "liveness"))
 
-    assert "lasting faults" in {sample.kind for sample in whole.samples}
-    assert "lasting faults" not in {sample.kind for sample in without.samples}
-    for part in PARTS:
+    assert "liveness" in {sample.kind for sample in whole.samples}
+    assert "liveness" not in {sample.kind for sample in without.samples}
+    for part in parts():
         with without_part(part):  # raises if the search no longer has that part
             pass
 

@@ -30,7 +30,7 @@ def forked_workers():
 @pytest.mark.usefixtures("forked_workers")
 def test_guided_search_does_not_depend_on_processes_or_interruptions(monkeypatch, tmp_path):
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
-    monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_MAX", 15)
+    monkeypatch.setattr("paxos_des.search.fuzzing.strategies.random_runs.ROUND_MAX", 15)
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.FIRST_ROUND", 3)
     monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.usable_cores", lambda: 3)
     scenario, seeds = BROKEN.replace(drop=0.1), range(3, 55)

@@ -38,6 +38,9 @@ class Branching:
 
     def __init__(self, checks: tuple[str, ...]) -> None:
         self._checks = checks
+        self.start_round()
+
+    def start_round(self) -> None:
         self.runs = 0  # including those of earlier rounds, so a round's first visit is rare
         self.routes: dict[str, Route] = {}
 

@@ -18,11 +18,11 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.faults.steps import SendStep, watch_steps
 from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.nemesis_config import NemesisConfig
-from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays, use_random
-from paxos_des.search.fuzzing.variation import FAULT_EVERY_US_MIN, CalmVariants, has_deadline
+from paxos_des.search.fuzzing.strategies.runs import Runs, Setup
+from paxos_des.search.fuzzing.variation import FAULT_EVERY_US_MIN, CalmVariants
 from paxos_des.sim.choices import Random, SeededRandom, stream_id
-from paxos_des.sim.delays import ALL, Constant
+from paxos_des.sim.delays import ALL
 
 HALVINGS = (3, 4, 5)
 """A late message has a delay from the slowest eighth, sixteenth or thirty-second."""
@@ -103,20 +103,18 @@ def _others_in_group(
     return tuple(one for one in servers if one != sender and group_of(one) == group_of(target))
 
 
-def may_be_late(scenario: Scenario) -> bool:
-    """Whether a user's nodes send each other messages whose delays vary, and have no deadline."""
-    has_links = bool(scenario.definition.kinds) and len(scenario.roles.servers) > 1
-    return has_links and not isinstance(scenario.delay, Constant) and not has_deadline(scenario)
-
-
-class LateMessages:
+class LateMessages(Runs):
     """Runs seeds with random plans. It learns which types of messages there are."""
 
-    def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
-        self._checks, self._variants = checks, CalmVariants(scenario)
+    def __init__(self, setup: Setup) -> None:
+        scenario = setup.scenario
+        self._checks, self._variants = setup.checks, CalmVariants(scenario)
         self._think_min_us = scenario.think_min_us
         self._crashes = _brief_crashes(scenario.nemesis)
         self.types: dict[str, bool] = {}  # see `LateDelays`
+
+    def start_round(self) -> None:
+        self.types.clear()
 
     def attempt(self, seed: int) -> Attempt:
         random, variants = Random(seed, "late-messages"), self._variants
