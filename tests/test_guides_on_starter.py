@@ -28,6 +28,7 @@ pytestmark = [
     pytest.mark.unbudgeted("manual"),
     pytest.mark.extras,
     pytest.mark.usefixtures("few_similar_runs", "no_fresh_process", "restored_import_path"),
+    pytest.mark.usefixtures("stalls_confirmed"),
     pytest.mark.filterwarnings("ignore:scenario .* only the built-in Paxos uses"),
 ]
 

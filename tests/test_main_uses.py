@@ -8,7 +8,11 @@ from shell import in_process
 
 from paxos_des.testing import SafetyViolation, assert_histories_agree, runs, scenarios
 
-pytestmark = [pytest.mark.smoke, pytest.mark.unbudgeted("main use")]
+pytestmark = [
+    pytest.mark.smoke,
+    pytest.mark.unbudgeted("main use"),
+    pytest.mark.usefixtures("stalls_confirmed"),
+]
 BUG = "ignores-accepted-values"
 
 

@@ -7,7 +7,7 @@ from pages import CONFTEST, README, ROOT, assert_current, blocks, commands, foll
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
-pytestmark = pytest.mark.unbudgeted("manual")
+pytestmark = [pytest.mark.unbudgeted("manual"), pytest.mark.usefixtures("stalls_confirmed")]
 
 pytest_plugins = ["pytester"]
 

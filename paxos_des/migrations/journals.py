@@ -1,8 +1,8 @@
 """Reads the first line of a journal that an earlier release wrote. Its seeds are run again.
 
 Releases 0.1.0 and 0.2 wrote versions 1, 4 and 6. Version 1 is a file of its own, `hunt.jsonl`.
-Releases 0.3 to 0.10 wrote versions 7 to 14, release 0.12 version 15, release 0.13 version 16, and
-release 0.14 version 17.
+Releases 0.3 to 0.10 wrote versions 7 to 14, release 0.12 version 15, release 0.13 version 16,
+release 0.14 version 17, and release 0.15 version 18.
 """
 
 from collections.abc import Mapping

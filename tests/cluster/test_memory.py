@@ -3,12 +3,14 @@
 import json
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 from shell import in_process
 
 from paxos_des import Node, NotSimulatedError, simulate
 from paxos_des.search import fuzz
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 
 pytestmark = pytest.mark.own_errors
 
@@ -33,6 +35,31 @@ def test_a_failed_allocation_is_not_a_violation(kind):
     with pytest.raises(NotSimulatedError, match="out of memory"):
         fuzz(protocol=kind, seeds=2, jobs=1)
     assert in_process("run", "--protocol", f"node={__file__}:{kind.__name__}")[0] == 3
+
+
+class Modest(Node):
+    def on_request(self, request):
+        self.learned(0, "value")
+        self.reply(request)
+
+
+@pytest.mark.usefixtures("no_fresh_process")
+def test_a_search_that_ran_out_of_memory_reports_its_schedules_and_resumes(tmp_path, monkeypatch):
+    attempt, reports = RandomDelays.attempt, []
+
+    def attempt_with_little_memory(strategy, seed):
+        return simulate("own", protocol=Greedy) if seed == 1 else attempt(strategy, seed)
+
+    keys = {"protocol": Modest, "nodes": 1, "requests": 1, "strategy": "random-delays"}
+    search = partial(fuzz, "own", seeds=4, folder=tmp_path, **keys)
+    with monkeypatch.context() as patch:
+        patch.setattr(RandomDelays, "attempt", attempt_with_little_memory)
+        with pytest.raises(NotSimulatedError, match="out of memory"):
+            search(on_interrupt=reports.append)
+    resumed = search()
+
+    assert [(one.verdict, one.schedules, one.unknown) for one in reports] == [("unknown", 2, 1)]
+    assert (resumed.verdict, resumed.before, resumed.schedules) == ("ok", 1, 4)
 
 
 LEAKS = """

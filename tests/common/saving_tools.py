@@ -10,12 +10,10 @@ from pathlib import Path
 import pytest
 from fuzzing import shrink_nothing
 from hypothesis import Phase, given, settings
-from obvious_bugs import Mute, Selfish
+from obvious_bugs import Selfish
 from shell import in_process
 
 from paxos_des import InputError, Scenario, simulate
-from paxos_des.cli.fuzz import _save_late
-from paxos_des.search.fuzzing.worker import LateSchedule
 from paxos_des.sweep import sweep
 from paxos_des.testing import ClusterMachine, SafetyViolation, assert_safe, runs
 
@@ -51,13 +49,6 @@ def _fuzz(*options):
 
 def _explore():
     return in_process("explore", "--protocol", NAME, "--set=nodes=2", "--out", str(FOUND))[0] == 1
-
-
-def _late_schedule():
-    scenario = Scenario(protocol=Mute, nodes=1, requests=1, liveness_deadline="100ms")
-    FOUND.mkdir(exist_ok=True)
-    _save_late(LateSchedule(0, "", scenario.to_dict()), FOUND)
-    return True
 
 
 def _sweep():
@@ -103,7 +94,6 @@ SEARCHES = {
     "fuzz --out": lambda: _fuzz("--out", str(FOUND)),
     "fuzz": _fuzz,
     "explore": _explore,
-    "late schedule": _late_schedule,
     "sweep": _sweep,
 }
 TESTS = {
