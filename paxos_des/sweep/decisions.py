@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from paxos_des.cluster.calm_run import decides_without_faults
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.profile import decides_without_faults
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sweep.sweep_hooks import Row
 

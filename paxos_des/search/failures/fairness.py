@@ -31,6 +31,7 @@ from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
+from paxos_des.scenario.calm import without_faults
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
@@ -212,23 +213,13 @@ class Fairness:
     def _fails_without_faults(self, scenario: Scenario, schedule: Schedule = ()) -> bool:
         """Return whether a scenario fails by itself, with the requests of a schedule."""
         operations = tuple(one for one in schedule if one.key.kind == "operation")
-        return self._fails(calm_scenario(scenario), operations, None)
+        return self._fails(without_faults(scenario), operations, None)
 
     def _fails_with_control(self, scenario: Scenario, schedule: Schedule) -> bool:
         with suppress(ScenarioError):
             control = self._control and scenario.derive(protocol=self._control)
             return isinstance(control, Scenario) and self._fails(control, schedule, None)
         return False
-
-
-def calm_scenario(scenario: Scenario, *, heals: bool = True) -> Scenario:
-    """Return a scenario without faults. With `heals`, no node is failed from the start, either."""
-    scenario = scenario.without_late_failures()
-    faults = [one for one in scenario.faults if one.kind == "request"]
-    if heals and scenario.may_fail_nodes:
-        faults.insert(0, Fault(0, "heal-all"))
-    disks = "on" if scenario.has_disks else scenario.disks
-    return scenario.derive(faults=tuple(faults), nemesis=None, random_failures=(), disks=disks)
 
 
 def _faults_of(schedule: Iterable[Choice]) -> list[Fault]:
