@@ -127,6 +127,8 @@ def test_an_ordinary_log_is_read_without_a_warning(read, text):
         (log("# duration in seconds\nduration,rtt", "{0}.5,{1}"), "unit"),
         (log("Timeout (s): 2\nseq,rtt"), "unit"),
         (log("# ping results, already halved\ndelay_ms", "{1}"), "measured"),
+        (log("# RTT in ms, already halved", "{1}"), "unit measured"),
+        (log("# RTT in ms, converted to us", "{1}"), "unit measured"),
         (log("# RTT / 2\ndelay_ms", "{1}"), "measured"),
         (log("count,pings"), "unit"),
         (log("", "{0},{1}.5"), "column unit measured"),
@@ -200,12 +202,28 @@ def test_a_failed_probe_is_a_lost_ping(read, heading, usual, last):
         ("peer", "1", "2"),
         ("region", "eu", "us"),
         ("Ziel", "192.0.2.7", "192.0.2.8"),
-        ("Ergebnis", "ok", "verloren"),
-        ("lost", "0", "1"),
-        ("status", "", "verloren"),
     ],
 )
-def test_two_hosts_and_an_unknown_status_are_refused(read, heading, first, second):
+def test_two_hosts_are_pooled_with_a_warning(read, heading, first, second):
+    text = log(f"seq,{heading},rtt_ms", f"{{0}},{first},{{1}}")
+
+    assert read(text) == DELAYS_US
+    with pytest.warns(UserWarning, match="2 hosts"):
+        assert read(f"{text}10,{second},300\n") == (*DELAYS_US, 150_000)
+
+
+@pytest.mark.parametrize(
+    "title", ["# RTT in ms, measured on 3 May from the office", "# Office to Oslo: RTT in ms"]
+)
+def test_a_clause_of_a_title_gives_the_unit_and_the_direction(read, title):
+    assert read(log(title, "{1}")) == DELAYS_US
+
+
+@pytest.mark.parametrize(
+    ("heading", "first", "second"),
+    [("Ergebnis", "ok", "verloren"), ("lost", "0", "1"), ("status", "", "verloren")],
+)
+def test_an_unknown_status_is_refused(read, heading, first, second):
     text = log(f"seq,{heading},rtt_ms", f"{{0}},{first},{{1}}")
 
     assert read(text) == DELAYS_US

@@ -177,8 +177,15 @@ def units_in(labels: Iterable[str]) -> set[str]:
 def declared(remark: str, own_words: str = "") -> str:
     """Return a comment such as `All RTTs are in us` as a heading, and any other as "".
 
-    `timestamp in seconds` declares nothing, unless `timestamp` is among the `own_words`.
+    `timestamp in seconds` declares nothing, unless `timestamp` is among the `own_words`. A clause
+    with both a unit and a direction is enough, if the rest of the comment names no others.
     """
+    *clauses, last = re.split("[,;:]", remark)
+    named_units = set(re.findall(r"[^\W_]+", fold_name(remark))) & UNITS_US.keys()
+    if clauses and len(named_units) == len(directions_in([remark])) == 1:
+        for heading in (declared(clause, own_words) for clause in (*clauses, last)):
+            if units_in([heading]) and directions_in([heading]):
+                return heading
     rest = re.sub(rf"(?<![a-z])(?:{_DECLARING})(?![a-z])", " ", fold_name(remark))
     words = set(re.findall(r"[^\W_]+", rest))
     units = words & UNITS_US.keys()

@@ -19,7 +19,6 @@ from paxos_des.scenario.measured.distributions import (
 )
 from paxos_des.scenario.measured.prometheus import prometheus_delay
 from paxos_des.scenario.measured.sample_delay import table_delay
-from paxos_des.scenario.measured.sample_rows import require_one_host
 from paxos_des.scenario.measured.sample_table import SAMPLES_ALLOWED, read_table
 from paxos_des.scenario.sample_keys import SampleKeys, reject_missing_keys
 from paxos_des.sim.delays import SAMPLES_MAX, Empirical, Quantiles
@@ -171,7 +170,7 @@ def _replies(text: str, where: str) -> Iterator[tuple[str, str, str]]:
             rows.append((number, line.strip()))
     senders = list(filter(None, map(_SENDER.match, heads)))
     for part in ("address", "name"):
-        require_one_host({one[part].rstrip(":,") for one in senders if one[part]}, where)
+        _require_one_host({one[part].rstrip(":,") for one in senders if one[part]}, where)
     if replies and rows and not is_sure:
         allowed = "a reply of ping: if this is a table, name its `column`"
         parse.reject(f"{where}, line {rows[0][0]}", rows[0][1], allowed)
@@ -190,8 +189,13 @@ def _of_fping(text: str, where: str) -> _Times:
     for host, listed in () if replies else _FPING_SUMMARY.findall(text):
         replies.update((host, time[0]) for time in re.finditer(_NUMBER, listed))
     require_few_samples(replies.total(), where)
-    require_one_host({host for host, _ in replies}, where)
+    _require_one_host({host for host, _ in replies}, where)
     return [(_time_us(number, "ms", where), count) for (_, number), count in replies.items()]
+
+
+def _require_one_host(hosts: set[str], where: str) -> None:
+    if len(hosts) > 1:
+        parse.reject(where, sorted(hosts), "the times of one host: save a file for each link")
 
 
 def _time_us(number: str, unit: str, where: str) -> Fraction:

@@ -7,6 +7,7 @@ from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.sample_columns import STATISTIC, SampleColumn, summary_labels
 from paxos_des.scenario.measured.sample_table import AS_QUANTILES, SampleTable
+from paxos_des.support.text import warn_about_input
 
 _HOST = re.compile(
     r"(?:(?:host|server|node|peer|target|dest|destination|dst|source|src|remote|from|to|link|ip"
@@ -29,7 +30,7 @@ _FAILED = re.compile(
 
 
 def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
-    """Return the lines of failed probes. Refuse summaries, two hosts, and an unknown status."""
+    """Return the lines of failed probes. Refuse summaries and an unknown status."""
     lines: set[int] = set()
     hosts: list[list[str]] = []
     for column in table.columns:
@@ -52,8 +53,8 @@ def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
         if failed:
             lines |= {row.line for row in table.body if row.at(column.at).lower() in failed}
     if len({frozenset(ends) for ends in zip(*hosts, strict=True)}) > 1:  # in either direction
-        for cells in hosts:
-            require_one_host(set(filter(None, cells)), table.where)
+        if (most := max(len({*cells} - {""}) for cells in hosts)) > 1:
+            warn_about_input(f"{table.where}: the times of {most:,} hosts are pooled in one delay")
     return lines
 
 
@@ -61,11 +62,6 @@ def _host_in(address: str) -> str:
     """Return an address without its port, and without the scheme and the path of a URL."""
     address = re.sub(r"^\w+://([^/?#]+).*", r"\1", address)
     return re.sub(r"^([^:]+):\d+$", r"\1", address).rstrip(".")
-
-
-def require_one_host(hosts: set[str], where: str) -> None:
-    if len(hosts) > 1:
-        parse.reject(where, sorted(hosts), "the times of one host: save a file for each link")
 
 
 def _require_no_summary(table: SampleTable, column: SampleColumn) -> None:
