@@ -10,18 +10,19 @@ import pytest
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario
-from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import as_scenario
 
 BODIES = {
     "serves": "def on_request(self, request): self.reply(request)",
     "relays": "def on_request(self, request): self.send('sequencer-0', request)",
+    "leads": "def on_request(self, _): self.send(self.peers, 'accept'); self.awaits = 'voted'",
+    "votes": "def on_message(self, sender, kind): kind == 'accept' and self.send(sender, 'voted')",
     "helps": "def on_message(self, sender, message): pass",
     "asks": "def on_request(self, request): self.reply(request, self.send('worker-0', 1))",
     "learns": "def on_message(self, sender, message): self.learned(0, 1)",
     "checks": "invariants = [lambda nodes: None]",
     "greets": "def on_start(self): self.send(self.peers, 'hello')",
-    "awaits": "def on_request(self, request): self.reply(request, self.last == 'hello')",
+    "waits": "def on_timer(self, name): pass",
     "notes": "def on_request(self, request): self.monitor = self.reply(request)",
     "fails": "def on_start(self): assert len(self.nodes) == 3",
 }
@@ -49,7 +50,7 @@ def classes_of(scenario):
     return " ".join(f"{group}={one.__name__}" for group, one in scenario.definition.kinds.items())
 
 
-PAXOS = "Acceptor helps, Leader serves"
+PAXOS = "Acceptor votes, Leader leads"
 
 
 @pytest.mark.parametrize(
@@ -67,6 +68,7 @@ PAXOS = "Acceptor helps, Leader serves"
         ("Front serves, Cache helps", "Mine(Cache)", "front=Front cache=Mine"),
         ("Raft serves, Monitor helps", "Mine(Raft)", "raft=Mine monitor=Monitor"),
         ("Raft serves, Zab serves", "Mine(Raft)", "node=Mine"),
+        ("Boss serves, Hand helps, Eye helps", "Mine(Hand)", "boss=Boss hand=Mine eye=Eye"),
         (f"{PAXOS}, Learner helps", "Mine(Acceptor,Leader)", "node=Mine"),
     ],
 )
@@ -103,48 +105,14 @@ def test_the_refusal_of_two_variants_names_one_that_works(is_beside):
     assert classes_of(Scenario(protocol=said[2].split()[-1])) == "acceptor=One leader=Leader"
 
 
-def test_the_refusal_of_unclear_roles_has_options_that_work():
-    file = write("Mine(Acceptor) helps", imports=write("Acceptor serves, Leader serves"))
-    said = in_process("run", file)
-    protocol = said[2].partition("--protocol ")[2].split()[0]
-
-    assert_refuses("set nodes=3", said)
-    assert classes_of(Scenario(protocol=protocol)) == "acceptor=Mine leader=Leader"
-    assert in_process("fuzz", file, "--set=nodes=3", "--seeds=1", "--jobs=1")[0] == 0
-    assert eval(repr(alone := Scenario(protocol=file, nodes=3))) == alone  # noqa: S307
-
-
-@pytest.mark.parametrize("is_beside", [False, True])
-@pytest.mark.parametrize("role", ["Boss", "Worker", "Auditor"])
-def test_a_subclass_of_one_of_three_roles_never_runs_alone(role, is_beside):
-    roles, variant = "Boss serves, Worker helps, Auditor helps", f"Mine({role}) helps"
-    file = write(f"{roles}, {variant}") if is_beside else write(variant, imports=write(roles))
-
-    assert_refuses(f"{role.lower()}={file}:Mine", in_process("run", f"{file}:Mine"))
-
-
-@pytest.mark.parametrize("role", ["Sequencer", "Replica"])
-def test_a_subclass_of_a_server_or_of_its_relay_never_runs_alone(role):
-    file = write(f"Mine({role}) helps", imports=write("Sequencer serves, Replica relays"))
-
-    assert_refuses(f"{role.lower()}={file}:Mine", in_process("run", file))
-
-
-def test_a_helper_role_that_is_passed_from_a_script_never_runs_alone():
-    file = write("Boss asks, Sequencer relays, Worker relays, Mine(Worker) helps")
-    module = import_module(Path(file).stem)
-
-    for kind in (module.Mine, module.Boss):
-        with pytest.raises(ScenarioError, match="cannot tell which classes run beside"):
-            Scenario(protocol=kind)
-
-
 @pytest.mark.parametrize("prefix", ["roles", "test"])
 @pytest.mark.parametrize(
     ("classes", "name", "expected"),
     [
         (PAXOS, "Acceptor", "acceptor=Acceptor leader=Leader"),
         (PAXOS, "Leader", "acceptor=Acceptor leader=Leader"),
+        ("Voter votes, Chief leads", "Chief", "voter=Voter chief=Chief"),
+        ("Acceptor helps, Leader serves", "Leader", "node=Leader"),
         ("Boss asks, Worker helps", "Boss", "boss=Boss worker=Worker"),
         ("Boss asks, Worker helps", "Worker", "boss=Boss worker=Worker"),
         ("Boss asks, Worker helps, Mine(Boss) asks", "Mine", "boss=Mine worker=Worker"),
@@ -158,13 +126,6 @@ def test_a_role_that_is_named_alone_joins_the_others(classes, name, expected, pr
 
     assert classes_of(Scenario(protocol=f"{file}:{name}")) == expected
     assert classes_of(Scenario(protocol=getattr(import_module(Path(file).stem), name))) == expected
-
-
-@pytest.mark.parametrize("classes", ["Boss serves, Worker helps", "Boss awaits, Worker greets"])
-def test_a_named_helper_without_an_address_is_refused(classes):
-    file = write(classes)
-
-    assert_refuses(f"boss={file}:Boss,worker={file}:Worker", in_process("run", f"{file}:Worker"))
 
 
 @pytest.mark.parametrize(("file", "body"), [("zab.py", "serves"), ("watched.py", "notes")])
@@ -181,15 +142,44 @@ def test_roles_may_share_a_base_class(base):
     assert classes_of(Scenario(protocol=file)) == "acceptor=Acceptor leader=Leader replica=Replica"
 
 
+@pytest.mark.parametrize(("base", "are_roles"), [("helps", True), ("serves", False)])
+def test_two_subclasses_of_an_imported_class_are_roles_unless_it_is_a_protocol(base, are_roles):
+    file = write("Boss(Base) serves, Hand(Base) helps", imports=write(f"Base {base}"))
+
+    assert ("cannot choose" in in_process("run", file)[2]) != are_roles
+
+
+def test_roles_without_clients_may_share_a_base_class_with_checks():
+    roles = "Boss(Base) greets, Hand(Base) waits"
+    file = write(f"Judged checks, Base(Judged) learns, {roles}")
+
+    assert classes_of(Scenario(protocol=file)) == "boss=Boss hand=Hand"
+
+
 def test_a_file_runs_its_dict_of_groups_if_that_lists_all_its_classes():
     roles = "Boss serves, Worker helps, Auditor helps"
     end = "GROUPS = {'top': Boss, 'hand': Worker, 'eye': Auditor}"
-    said = in_process("run", other := write(f"{roles}, Mine(Worker) helps", end=end))
 
     assert (
         classes_of(Scenario(protocol=write(roles, end=end))) == "top=Boss hand=Worker eye=Auditor"
     )
-    assert_refuses(f"{other}:GROUPS", said)
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [("{'top': Boss, 'hand': Mine}", "top=Boss hand=Mine"), ("Boss", "node=Boss")],
+)
+def test_a_file_runs_its_protocol_whatever_else_it_defines(value, expected):
+    classes = "Boss serves, Worker helps, Mine(Worker) helps, Zab serves"
+
+    assert classes_of(Scenario(protocol=write(classes, end=f"PROTOCOL = {value}"))) == expected
+
+
+def test_an_imported_protocol_does_not_hide_the_variant_in_a_file():
+    original = write("Boss serves, Worker serves", end="PROTOCOL = {'top': Boss, 'hand': Worker}")
+    file = write("Mine(Worker) helps", imports=original)
+
+    assert classes_of(Scenario(protocol=file)) == "top=Boss hand=Mine"
 
 
 def test_a_dict_draws_in_a_helper_but_not_a_class_that_needs_no_other():
@@ -204,32 +194,6 @@ def test_a_dict_gives_the_groups_the_names_that_the_code_uses():
     file = write("Boss asks, Hand helps", end="GROUPS = {'boss': Boss, 'worker': Hand}")
 
     assert classes_of(Scenario(protocol=file)) == "boss=Boss worker=Hand"
-
-
-@pytest.mark.parametrize(
-    ("classes", "end", "expected"),
-    [
-        ("Raft serves, Zab serves", "", "node=Raft"),
-        ("Auditor helps, Worker helps, Boss serves", "", "auditor=Auditor worker=Worker boss=Boss"),
-        (
-            "Boss serves, Worker helps, Idler helps",
-            "A = {'top': Boss, 'hand': Worker}; B = {**A, 'hand': Idler}",
-            "top=Boss hand=Worker",
-        ),
-    ],
-)
-def test_the_refusal_of_a_file_suggests_a_protocol_that_makes_sense(classes, end, expected):
-    said = in_process("run", write(classes, end=end))
-
-    assert_refuses("cannot choose", said)
-    assert classes_of(Scenario(protocol=said[2].split()[-1])) == expected
-
-
-def test_the_refusal_of_a_file_suggests_the_group_of_the_extended_role():
-    file = write("Boss serves, Worker helps, Auditor helps, Mine(Worker) helps")
-
-    with pytest.raises(ScenarioError, match=f"^protocol: .*,worker={file}:Mine,"):
-        Scenario(protocol=file)
 
 
 def test_classes_that_a_function_makes_have_no_roles_beside_them():
@@ -280,7 +244,7 @@ def test_a_sweep_over_numbers_of_nodes_runs_the_class_alone_too():
 
 def test_a_failure_of_a_variant_in_another_directory_replays_and_takes_a_fix():
     Path("inner").mkdir()
-    original = Path(write(PAXOS, folder="inner")).name
+    original = Path(write("Acceptor helps, Leader serves", folder="inner")).name
     buggy = write("Mine(Acceptor) fails", imports=original, folder="inner")
     fixed = write("Mine(Acceptor) helps", imports=original, folder="inner")
 
