@@ -52,9 +52,10 @@ def failed_lines(table: SampleTable, others: list[int]) -> set[int]:
                 parse.reject(table.where, sorted(rest), f"one status in {column.name}: {advice}")
         if failed:
             lines |= {row.line for row in table.body if row.at(column.at).lower() in failed}
-    if len({frozenset(ends) for ends in zip(*hosts, strict=True)}) > 1:  # in either direction
-        if (most := max(len({*cells} - {""}) for cells in hosts)) > 1:
-            warn_about_input(f"{table.where}: the times of {most:,} hosts are pooled in one delay")
+    links = {frozenset(ends) for ends in zip(*hosts, strict=True)}  # in either direction
+    most = max((len({*cells} - {""}) for cells in hosts), default=0)
+    if len(links) > 1 and most > 1:
+        warn_about_input(f"{table.where}: the times of {most:,} hosts are pooled in one delay")
     return lines
 
 
