@@ -1,7 +1,6 @@
 """Finds a fault that begins too late for any measured request to meet it."""
 
 from collections.abc import Callable
-from contextlib import suppress
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
@@ -73,7 +72,7 @@ def first_fault_of_extend(
         cluster.on_load(lambda: watch(cluster))
 
     for horizons in (1, HORIZONS_MAX):
-        with quiet_nodes(), suppress(Exception):  # the sweep reports errors within the horizon
+        with quiet_nodes():
             longer = scenario.derive(horizon_us=horizons * scenario.horizon_us)
             Run(longer, seed, (), "nothing", (), extend, observe)
         for load_us, faults in watched:

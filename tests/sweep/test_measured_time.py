@@ -204,3 +204,15 @@ def test_all_rows_are_measured_until_after_the_longest_outage(key):
         table = sweep({key: ["2s", "5s"]}, scenario, replications=1, warm_up="0s", diagnose=False)
 
     assert list(table["availability"]) == pytest.approx([60 / 70, 30 / 70], abs=0.02)
+
+
+def test_an_error_in_a_fault_of_extend_is_raised_even_if_it_comes_after_the_horizon():
+    def extend(cluster):
+        def outage():
+            yield cluster.env.timeout(5_000_000)
+            cluster.machines["acceptor_0"].fail()
+
+        cluster.env.process(outage())
+
+    with pytest.raises(KeyError, match="acceptor_0"):
+        sweep({"acceptors": [1]}, extend=extend, replications=1)
