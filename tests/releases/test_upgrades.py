@@ -148,9 +148,7 @@ def test_other_line_ends_and_another_folder_are_no_fix(monkeypatch):
 
 @in_projects(LATEST)
 @pytest.mark.usefixtures("_unreachable_bug")
-@pytest.mark.parametrize(
-    "options", ["--protocol store.py:Store", "--set rules=4", "--set params={}", "--as-found"]
-)
+@pytest.mark.parametrize("options", ["--protocol store.py:Store", "--set params={}", "--as-found"])
 def test_an_option_that_changes_no_code_is_no_fix(options):
     assert_blames_the_upgrade(saved_file(), *options.split())
     assert_blames_the_upgrade(saved_token(), *options.split())

@@ -1,4 +1,4 @@
-"""Keys that once selected simulation rules change nothing, and get one warning in all."""
+"""In files, keys that once selected simulation rules change nothing, and get one warning in all."""
 
 import warnings
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from shell import in_process
 
-from paxos_des import Scenario, simulate
+from paxos_des import Scenario
 from paxos_des.sweep import read_plan, sweep
 
 OLD = {"rules": 2, "timer_rules": "v1", "default_random": "shared"}
@@ -35,16 +35,11 @@ def warned_by(call):
     return result, [warning.message.diagnostic for warning in caught]
 
 
-@pytest.mark.parametrize(
-    "make",
-    [
-        Scenario,
-        Scenario.named("duel").replace,
-        lambda **keys: simulate("duel", **keys).digest,
-        lambda **keys: Scenario.named("duel").with_settings(f"{k}={v}" for k, v in keys.items()),
-    ],
-)
-def test_old_keys_get_one_warning_and_todays_values_none(make):
+def make(**keys):
+    return Scenario.from_dict(keys, where="old")
+
+
+def test_old_keys_get_one_warning_and_todays_values_none():
     result, (diagnostic,) = warned_by(lambda: make(**OLD))
 
     assert diagnostic.kind == "input-assumption"
@@ -55,10 +50,9 @@ def test_old_keys_get_one_warning_and_todays_values_none(make):
 @pytest.mark.parametrize(
     ("command", "keys"),
     [
-        ("run old.toml --set requests=1 --set role_rules=v1", "timer_rules role_rules"),
+        ("run old.toml --set requests=1", "timer_rules"),
         ("fuzz old.toml --set requests=1 --seeds 0:2 --jobs 1 --out found", "timer_rules"),
         (f"sweep plan.toml {SMALL}", "crash_rules inbox_rules role_rules"),
-        (f"sweep --vary rules=1:4 --vary role_rules=v2,v1 {SMALL}", "role_rules"),
     ],
 )
 def test_a_command_says_so_once(command, keys):
