@@ -384,7 +384,7 @@ def test_a_call_in_an_invariant_keeps_its_diagnostics(tool):
         pytest.param("simulate('own', **KEYS)", 2, marks=pytest.mark.quality),
         ("fuzz('own', 2, jobs=1, **KEYS)", 1),
         ("assert_histories_agree(simulate('own', schedule=(), ignore=UNKNOWN, **KEYS))", 1),
-        ("Scenario(values=2)", 1),
+        ("Scenario.from_dict(dict(values=2), where='old')", 1),
     ],
 )
 def test_a_call_in_a_callback_adds_nothing_to_the_outer_result(call, jobs):
@@ -431,7 +431,9 @@ def test_the_runs_of_a_custom_strategy_count_for_the_search(monkeypatch):
 
 
 def test_a_deprecated_name_in_a_protocol_file_belongs_to_the_call_that_imports_it():
-    keys = Mistake(top="from paxos_des import Scenario; Scenario(values=2)").write()
+    keys = Mistake(
+        top="from paxos_des import Scenario; Scenario.from_dict(dict(values=2), where='old')"
+    ).write()
     assert kinds_of(TOOLS["run"](keys)) == {"input-assumption"}
 
 
