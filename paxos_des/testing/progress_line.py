@@ -2,10 +2,13 @@
 
 At a terminal, the text follows pytest's own on the current line, and is erased before pytest writes
 again. In a pipe, only shrinking is shown, in a line every half minute.
+
+A terminal also shows the session's first failure before it is shrunk.
 """
 
 import os
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from operator import delitem
 from time import monotonic
@@ -38,9 +41,26 @@ class ProgressLine:
         self._every_s = SHOW_EVERY_S if self._can_erase else TELL_EVERY_S
         self._test: str | None = None
         self._shown_s, self._attempts, self._has_written = 0.0, 0, False
+        self._reports_failure = self._has_explained = False
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
         self._test, self._shown_s, self._attempts = nodeid, monotonic(), 0
+
+    def pytest_runtest_setup(self, item: "pytest.Item") -> None:
+        # Any other test may catch the failure of a function that it calls.
+        is_given = getattr(getattr(item, "obj", None), "is_hypothesis_test", False)
+        self._reports_failure = is_given and item.get_closest_marker("xfail") is None
+
+    def pytest_runtest_makereport(self, item: "pytest.Item", call: "pytest.CallInfo[None]") -> None:
+        if call.excinfo is not None:  # pytest is about to ask for its message
+            self._reports_failure = item.get_closest_marker("xfail") is None
+
+    def show_first_look(self, explain: Callable[[], str]) -> None:
+        if self._is_terminal and self._reports_failure and not self._has_explained:
+            self._has_explained = True
+            if text := explain():
+                self.erase()
+                self._write(f"\n\n{self._test}: {text}\n")
 
     def erase(self) -> None:
         if self._has_written and self._can_erase:
@@ -106,6 +126,12 @@ def add_progress_line(config: "pytest.Config") -> None:
 def show_examples(done: int, total: int) -> None:
     if _LINES and _LINES[-1] is not None:
         _LINES[-1].show_examples(done, total)
+
+
+def show_first_look(explain: Callable[[], str]) -> None:
+    """Show a failure that is about to be shrunk. `explain` is called only if somebody waits."""
+    if _LINES and _LINES[-1] is not None:
+        _LINES[-1].show_first_look(explain)
 
 
 def show_shrinking(_runs: int = 0) -> None:
