@@ -17,7 +17,7 @@ class Beating(Node):
         self.send(self.peers[0], "beat")
         self.set_timer("beat", 0.05)
 
-    def on_message(self, sender, message):
+    def on_message(self, *_):
         self.learned(0, "alive")
 
     def on_request(self, request):
