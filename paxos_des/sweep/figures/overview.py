@@ -18,6 +18,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from paxos_des.scenario.key_roles import Role
+from paxos_des.scenario.keys import keys_with
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.parse import duration_us
 from paxos_des.scenario.scenario import Scenario
@@ -71,16 +73,7 @@ PANEL_IN, LINE_IN = 1.8, 0.17
 SLIDE_IN = 4.5
 """The least height of a wide figure."""
 FACETS_MAX, FACETS_ACROSS, LEGEND_MAX = 12, 4, 16
-LOAD = frozenset(
-    (
-        "clients",
-        "max_in_flight",
-        "arrival_rate",
-        "interarrival_min",
-        "interarrival_max",
-        "think_max",
-    )
-)
+LOAD = frozenset(keys_with(Role.VOLUME | Role.PACE)) - {"requests"}
 """Keys that change how many requests there are in a second."""
 SETTINGS_MAX, SETTING_LETTERS_MAX = 8, 24
 BESIDE_LETTERS = 34
