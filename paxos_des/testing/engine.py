@@ -52,6 +52,26 @@ def is_trial() -> bool:
     return is_in_test() and not getattr(_context(), "is_final", False)
 
 
+def sees_end_of_test() -> bool:
+    """Return whether Hypothesis still has the hooks with which `per_test` sees a test end."""
+    execution, note = _execution(), _internal("statistics", "note_statistics")
+    if execution is None or note is None or _internal("core", "note_statistics") is not note:
+        return False
+    is_called = any(_mentions(one, note.__name__) for one in vars(type(execution)).values())
+    has_collector = hasattr(_internal("statistics", "collector"), "value")
+    has_collector &= _mentions(note, "collector")
+    return is_called and has_collector and hasattr(_context(), "is_final")
+
+
+def _mentions(function: object, name: str) -> bool:
+    return name in getattr(getattr(function, "__code__", None), "co_names", ())
+
+
+def is_explicit_example() -> bool:
+    """Return whether the test has listed this example, so that it is judged by itself."""
+    return is_in_test() and not is_trial() and _execution() not in list(_STATES)
+
+
 def show_progress() -> None:
     """Show how many examples have passed, or that a failing one is being shrunk."""
     with suppress(AttributeError):
@@ -187,11 +207,11 @@ def _examples_to_shrink(execution: Any) -> list[FailingExample]:  # noqa: ANN401
 
 
 def _has_passed(execution: Any, statistics: Any) -> bool:  # noqa: ANN401 - as above
-    """Return whether it is known that no example has failed."""
+    """Return whether no example is known to have failed. In doubt, the test is judged."""
     with suppress(AttributeError):
         return not execution._runner.interesting_test_cases
     phases = [one for name, one in statistics.items() if name.endswith("-phase")]
-    return bool(phases) and all(phase.get("distinct-failures") == 0 for phase in phases)
+    return not any(phase.get("distinct-failures") for phase in phases)
 
 
 def per_test(

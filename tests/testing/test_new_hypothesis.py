@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given, settings
 
 from paxos_des import Node, Scenario
+from paxos_des.errors import NotSimulatedError
 from paxos_des.testing import (
     SafetyViolation,
     assert_safe,
@@ -30,6 +31,7 @@ UnsatisfiedAssumption skip_exceptions_to_reraise failure_exceptions_to_catch set
 interesting_test_cases statistics collector value -phase distinct-failures junkdrawer
 _gc_cumulative_time providers _seen_modules _sys_modules_len observability observability_enabled
 branches _collecting_lines scrutineer nodes _ConjectureData__span_record TrailType valid_test_cases
+note_statistics
 """
 
 
@@ -47,6 +49,7 @@ def hide(name, monkeypatch):
 
 class Correct(Node):
     def on_request(self, request):
+        self.learned(0, request)
         self.reply(request)
 
 
@@ -55,9 +58,14 @@ class Raising(Node):
         raise ValueError
 
 
+class Idle(Node):
+    def on_request(self, _):
+        pass
+
+
 def check(kind, test, **more):
     @settings(max_examples=3, **more)
-    @given(runs(Scenario(protocol=kind, nodes=1, requests=1)))
+    @given(runs(Scenario(protocol=kind, nodes=1, requests=1, liveness_deadline="none")))
     def inner(run):
         test(run)
 
@@ -70,6 +78,7 @@ def answers_nothing(run):
 
 @pytest.mark.sampled(every=21)
 @pytest.mark.parametrize("name", PRIVATE.split())
+@pytest.mark.usefixtures("nothing_waived")
 def test_verdicts_do_not_need_a_private_name(name, monkeypatch):
     hide(name, monkeypatch)
     monkeypatch.setattr(examples, "SEARCH_EVENTS", 1)
@@ -77,6 +86,8 @@ def test_verdicts_do_not_need_a_private_name(name, monkeypatch):
     monkeypatch.setattr(assertions, "why_not_reproducible", lambda *_: None)  # it starts a process
 
     check(Correct, assert_safe)
+    with pytest.raises(NotSimulatedError):
+        check(Idle, assert_safe)
     with pytest.raises(SafetyViolation):
         check(Raising, id)
     with pytest.raises(AssertionError, match="it has answered"):
