@@ -319,15 +319,16 @@ def test_a_wrong_value_is_refused(value):
 # What is not checked is said.
 
 
-@pytest.mark.parametrize(
-    ("keys", "says"),
-    [
-        ({"liveness_deadline": "none"}, "without liveness_deadline"),
-        ({"nemesis": {"kinds": ["pause"], "until": "9ms", "bounded": "no"}}, "nemesis.bounded"),
-    ],
-)
-def test_it_is_not_checked_without_a_deadline_or_a_bound(keys, says):
-    with pytest.warns(UntestedWarning, match=f"eventually has no effect: .*{says}"):
+def test_without_a_deadline_it_is_not_checked_and_gives_no_warning():
+    run = simulate(Scenario(protocol=having(never), **SMALL | {"liveness_deadline": "none"}))
+
+    assert (run.verdicts["never"], run.verdict) == ("not checked", "ok")
+    assert "idle-setting" not in [one.kind for one in run.diagnostics]
+
+
+def test_it_is_not_checked_without_a_bound():
+    keys = {"nemesis": {"kinds": ["pause"], "until": "9ms", "bounded": "no"}}
+    with pytest.warns(UntestedWarning, match=r"eventually has no effect: .*nemesis.bounded"):
         run = simulate(Scenario(protocol=having(never), **SMALL | keys))
 
     assert (run.verdicts["never"], run.verdict) == ("not checked", "ok")
