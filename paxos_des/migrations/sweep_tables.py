@@ -30,7 +30,8 @@ from collections.abc import Container, Iterable, Mapping
 from fnmatch import fnmatchcase
 from typing import Any
 
-from paxos_des.checks.suite import CHECKS, PAXOS_CHECKS
+from paxos_des.checks.check import INVARIANTS
+from paxos_des.checks.suite import CHECKS, PAXOS_CHECKS, leaves_own_checks_on
 from paxos_des.support.diagnostics import Diagnostic, warn
 
 
@@ -43,6 +44,10 @@ def current_provenance(origin: Mapping[str, Any]) -> dict[str, Any]:
     lacks_lost_write = str(origin.get("version")).startswith(("0.13.", "0.14."))
     if lacks_lost_write and set(origin.get("checks") or ()) == set(PAXOS_CHECKS):
         return {**origin, "checks": list(CHECKS)}  # they meant all checks, including invariants
+    is_exact = lacks_lost_write or str(origin.get("version")).startswith("0.15.")
+    checks = origin.get("checks") or ()
+    if is_exact and leaves_own_checks_on(checks) and not set(checks) >= set(PAXOS_CHECKS):
+        return {**origin, "checks": [*checks, INVARIANTS]}  # no declared invariant was checked
     return dict(origin)
 
 

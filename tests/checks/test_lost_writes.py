@@ -228,7 +228,7 @@ def test_a_log_without_requests_is_not_checked():
     run = simulate(scenario(Rewrites, params={"which": -1, "form": "bytes"}, grace_period="2s"))
 
     assert run.ok
-    assert "lost-write" not in run.verdicts
+    assert run.verdicts["lost-write"] == "not checked"
 
 
 @pytest.mark.parametrize(

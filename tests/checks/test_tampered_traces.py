@@ -17,6 +17,7 @@ from paxos_des.checks.suite import PAXOS_CHECKS
 UNKNOWN_COMMAND = ["client-0", 7, ["put", "x", 7]]
 NOT_IN_A_DUEL = ("exactly-once", "in-order-apply", "linearizability", "liveness")
 VERDICTS = dict.fromkeys(PAXOS_CHECKS, "ok") | dict.fromkeys(NOT_IN_A_DUEL, "not checked")
+VERDICTS["lost-write"] = "not checked"
 """Those of a correct duel: it has no state machine, and no deadline."""
 Broken = dict[str, list[int] | None]
 Change = Callable[[SavedTrace], Broken]

@@ -85,7 +85,7 @@ def test_liveness_is_checked_if_there_is_a_deadline() -> None:
     gone = {"at": "1s", "fail": "node-0"}
     keys: dict[str, Any] = {"faults": [gone], "think_min": "500ms", "think_max": "500ms"}
 
-    assert "liveness" not in run_of(FirstAnswers, **keys).verdicts
+    assert run_of(FirstAnswers, **keys).verdicts["liveness"] == "not checked"
     assert run_of(Counter, **keys, liveness_deadline="5s").verdicts["liveness"] == "ok"
     run = run_of(FirstAnswers, **keys, liveness_deadline="5s")
     assert run.first_violation is not None
