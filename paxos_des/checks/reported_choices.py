@@ -45,7 +45,7 @@ class ReportedChoices(ChosenValues):
             self._voting.on_chosen = None
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
-        self._requests[entry.command.client, entry.command.sequence] = entry.command
+        self._requests[entry.known_as] = entry.command
 
     def _on_quorum(self, slot: Hashable, value: object, time_us: int) -> None:
         for command in self._add(slot, value):

@@ -38,11 +38,17 @@ def set_keys(keys: Keys, point: Point) -> str:
     return f"set {words}, {', '.join(remarks)}," if remarks else f"set {words}"
 
 
+def unlimited_requests(scenario: Scenario) -> Keys:
+    """Return the keys that lift `max_in_flight`. A custom protocol may rely on a limit of 1."""
+    needs_pool = scenario.definition.kinds and scenario.max_in_flight == 1
+    return {"max_in_flight": "all"} | ({"client_pool": "on"} if needs_pool else {})
+
+
 def open_arrivals(scenario: Scenario) -> Keys:
     """Return the keys that make clients ask while they wait. Such clients do not think."""
     keys: Keys = {"arrivals": "open"}
     if scenario.max_in_flight != "all":
-        keys["max_in_flight"] = "all"
+        keys |= unlimited_requests(scenario)
     if scenario.think_min_us:
         keys["think_min"] = "0us"
     if scenario.think_max_us:

@@ -105,6 +105,7 @@ def swept(way, fixed, varied, folder):
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0].partition("=")[0])
 def test_a_valid_row_runs_whichever_of_its_keys_are_varied(row, way, tmp_path):
     always = ["horizon='50ms'", "client_routing='sticky'", "warm_start='off'"]
+    always.append("client_pool='off'")
     expected = as_scenario("steady", settings=[*row, *always])
 
     for count in range(1, len(row)):

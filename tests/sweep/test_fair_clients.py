@@ -563,6 +563,7 @@ def test_a_sweep_prints_its_first_violation_but_no_node_output(tmp_path):
         "    def on_request(self, request):\n"
         "        print('chatter')\n"
         "        assert request.number < 2, 'too many'\n"
+        "        self.reply(request)\n"
     )
     command = ("sweep", "--protocol", f"{tmp_path}/loud.py:Loud", "--quick", "--jobs", "1")
 

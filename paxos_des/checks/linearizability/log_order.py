@@ -23,11 +23,12 @@ class LogOrder:
     def __init__(self, open_requests: Collection[CommandId]) -> None:
         self._open = open_requests
         self._learned: dict[CommandId, LearnEvent] = {}
+        self.aliases: dict[CommandId, CommandId] = {}  # the request behind each
 
     def on_learn(self, entry: LearnEvent) -> None:
         if self._open:
-            for request in possible_requests(entry.value):
-                if request in self._open:
+            for logged in possible_requests(entry.value):
+                if (request := self.aliases.get(logged, logged)) in self._open:
                     self._learned.setdefault(request, entry)
 
     def narrow(self, history: Sequence[ClientOperation]) -> list[ClientOperation] | None:

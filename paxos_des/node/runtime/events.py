@@ -27,9 +27,17 @@ class TraceEvent(
 
 
 class InvokeEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="invoke"):
-    """A client sends a request for the first time."""
+    """A client sends a request for the first time. With a `client_pool`, the protocol sees the
+    client and number in `alias`.
+    """
 
     command: Any
+    alias: tuple[NodeId, int] | None = None
+
+    @property
+    def known_as(self) -> tuple[NodeId, int]:
+        """The client and number by which the protocol knows the request."""
+        return self.alias or (self.command.client, self.command.sequence)
 
 
 class CompleteEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="complete"):
