@@ -8,12 +8,14 @@ from hypothesis import strategies as st
 from world import A_TO_B, Post, faulty_links
 
 from paxos_des.sim.delays import Constant, Uniform
-from paxos_des.sim.network import LinkConfig, Network
+from paxos_des.sim.network import LinkConfig, LinkFaults, Network
 
 FAST = Uniform(low_us=200, high_us=1_000)
 FAULTS: dict[str, Callable[[Network], object]] = {
     "cut": lambda network: network.set_faults(*A_TO_B, is_cut=True),
     "uncut": lambda network: network.set_faults(*A_TO_B, is_cut=False),
+    "partition": lambda network: network.set_cut(A_TO_B, is_cut=True),
+    "rejoin": lambda network: network.set_cut(A_TO_B, is_cut=False),
     "latency": lambda network: network.set_faults(*A_TO_B, latency_us=700),
     "unclog": lambda network: network.set_faults(*A_TO_B, latency_us=0),
     "hold": lambda network: network.set_faults(*A_TO_B, is_held=True),
@@ -42,6 +44,19 @@ def test_a_clogged_link_is_later_by_so_much_and_loses_nothing() -> None:
         post.deliver()
 
     assert [one.at_us for one in clogged.arrivals] == [one.at_us + 5_000 for one in free.arrivals]
+
+
+def test_links_that_are_only_cut_share_their_state_until_one_gets_another_fault() -> None:
+    one, other = Post(LinkConfig(FAST)).network, Post(LinkConfig(FAST)).network
+    changes = [network.set_cut(A_TO_B, is_cut=True) for network in (one, other, other)]
+    assert changes == [True, True, False]
+    assert one.link(*A_TO_B).faults is other.link(*A_TO_B).faults
+
+    one.set_faults(*A_TO_B, latency_us=700)
+    one.set_cut(A_TO_B, is_cut=False)
+
+    assert one.link(*A_TO_B).faults == LinkFaults(latency_us=700)
+    assert other.link(*A_TO_B).faults == LinkFaults(is_cut=True)
 
 
 def test_what_was_held_goes_on_when_it_is_released_each_with_its_own_delay() -> None:
