@@ -2,17 +2,17 @@
 
 from collections import Counter
 from random import Random
-from types import SimpleNamespace
 
 import pytest
 
 from paxos_des import Node
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.attempt import Attempt
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
-from paxos_des.search.fuzzing.strategies.mix import WEIGHTS
+from paxos_des.search.fuzzing.strategies.kinds import KINDS
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
@@ -64,16 +64,17 @@ def events_by_kind(worker, strategy):
 
 def unsimulated(kind, seed, longest):
     steps = Random(seed).randrange(longest)  # noqa: S311 - a sample
-    return SimpleNamespace(kind=kind, steps=steps, reached=())
+    return Attempt("ok", None, 0, steps, Scenario(), tuple, kind=kind)
 
 
 @pytest.mark.parametrize("longest", [900, 1_200, 1_500])
 def test_short_rounds_give_each_part_its_share_of_the_events(monkeypatch, longest):
     aimed = ["held messages", "faults at steps", "log gaps"]
-    monkeypatch.setattr(StepFaults, "parts", lambda _: aimed)
+    for name in [name for name in KINDS if KINDS[name].stage == "aimed" and name not in aimed]:
+        monkeypatch.setitem(KINDS, name, KINDS[name]._replace(stage="share"))
     monkeypatch.setattr(
         CoverageGuided,
-        "_attempt_part",
+        "attempt_kind",
         lambda _, part, seed: unsimulated(part, seed, longest if part in aimed else 1_800),
     )
     strategy = CoverageGuided(Unnamed(Gossip, {}).scenario(), CHECKS)
@@ -82,7 +83,7 @@ def test_short_rounds_give_each_part_its_share_of_the_events(monkeypatch, longes
 
     assert set(events) >= {*aimed, "random"}
     for part in events:
-        share = WEIGHTS[part] / sum(WEIGHTS[other] for other in events)
+        share = KINDS[part].weight / sum(KINDS[other].weight for other in events)
         # Each light part can exceed its share by one run of a round, at the cost of the heaviest.
         error = 3 / 32 if part == "held messages" else 0.06
         assert events[part] / events.total() == pytest.approx(share, abs=error), part

@@ -255,6 +255,6 @@ def test_only_rare_marks_are_continued(probability, is_rare):
     scenario = small(Cache, requests=12, params={"probability": probability})
     search = CoverageGuided(scenario, ("no-exceptions",), may_schedule=False)
 
-    parts = {search.part for seed in range(40) if search.attempt(seed).reached}
+    parts = {attempt.kind for attempt in map(search.attempt, range(40)) if attempt.reached}
 
     assert parts == ({"random", "rare marks"} if is_rare else {"random"})

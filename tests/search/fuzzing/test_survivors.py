@@ -6,7 +6,7 @@ from paxos_des import Node, Scenario
 from paxos_des.cluster.faults.lasting_faults import draw_lasting_faults
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.default_search import Unnamed
-from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare, with_lasting_faults
+from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns, with_lasting_faults
 from paxos_des.search.fuzzing.variation import Variation
 from paxos_des.sim.choices import Random
 
@@ -73,7 +73,7 @@ def test_the_users_choice_is_kept(survivors, counts):
 @pytest.mark.parametrize(("protocol", "spared", "runs"), [(Server, 2, 3), (Loner, 4, 2)])
 def test_the_first_liveness_runs_lose_every_node_and_leave_a_bare_core(protocol, spared, runs):
     scenario = Unnamed(protocol, {"nodes": 5}).scenario()
-    share = LastingShare(scenario, with_lasting_faults(scenario), ("liveness",))
+    share = LivenessRuns(scenario, with_lasting_faults(scenario), ("liveness",))
     scripts = [share.attempt(seed).scenario.faults for seed in range(runs)]
 
     assert [[fault.kind for fault in script] for script in scripts] == [["leave"] * spared] * runs

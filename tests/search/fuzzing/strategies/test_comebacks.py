@@ -8,7 +8,8 @@ from experiments.bench import pmmc_bugs
 from paxos_des import simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures.possible_runs import could_be_drawn, keeps_bound
-from paxos_des.search.fuzzing.default_search import Unnamed
+from paxos_des.search.fuzzing.default_search import Unnamed, planned_kinds
+from paxos_des.search.fuzzing.strategies import comebacks
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process", "restored_import_path")
@@ -62,7 +63,7 @@ def checkpoints(tmp_path):
 
 def assert_found_and_twin_passes(protocol, twin, check, seeds):
     search = StepFaults(Unnamed(protocol, {}).scenario(), CHECKS)
-    tries = ((seed, search.try_comeback(seed)) for seed in range(seeds))
+    tries = ((seed, comebacks.run(search, seed)) for seed in range(seeds))
     seed, short = next((seed, one) for seed, one in tries if one.attempt.violation)
     found = search.repeat(short, seed)
 
@@ -102,7 +103,7 @@ def test_a_correct_protocol_passes_runs_that_its_scenario_allows(keys, checkpoin
     scenario = Unnamed(f"{checkpoints}:TWIN", keys).scenario()
     search, kinds = StepFaults(scenario, CHECKS), set()
     for seed in range(sized(ci=3, full=300)):
-        short = search.try_comeback(seed)
+        short = comebacks.run(search, seed)
         assert short.attempt.violation is None
         assert could_be_drawn(scenario, short.overrides)
         assert keeps_bound(scenario, scenario.nemesis, short.faults)
@@ -117,4 +118,4 @@ def test_a_correct_protocol_passes_runs_that_its_scenario_allows(keys, checkpoin
 def test_the_runs_need_losses_and_crashes(keys):
     scenario = Unnamed(pmmc_bugs.TWIN, keys).scenario()
 
-    assert ("comebacks" in StepFaults(scenario, CHECKS).parts()) == (not keys)
+    assert ("comebacks" in planned_kinds(scenario)) == (not keys)

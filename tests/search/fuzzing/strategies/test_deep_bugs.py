@@ -14,7 +14,8 @@ from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies import varied_keys
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
@@ -67,7 +68,7 @@ def test_at_most_a_twentieth_of_the_schedules_answer_nothing(retries):
 def test_a_node_is_often_cut_off_with_the_one_before_it():
     search, with_rival = StepFaults(ONCE, CHECKS), []
     for seed in range(60):
-        faults = map(fault_of, search.try_short(seed).faults)
+        faults = map(fault_of, quick_run(search, seed).faults)
         sides = [one.groups[0] for one in faults if one.kind == "partition"]
         with_rival += [before[0] in after[1:] for before, after in pairwise(sides)]
 
@@ -78,7 +79,7 @@ def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
     assert "arrivals" in varied_keys(ONCE, "coverage-guided")
     assert "arrivals" not in varied_keys(ONCE.replace(arrivals="closed"), "coverage-guided")
     search = StepFaults(ONCE.replace(request_timeout="200ms", requests=3), CHECKS)
-    assert {search.try_short(one).scenario.request_timeout_us for one in range(4)} == {200_000}
+    assert {quick_run(search, one).scenario.request_timeout_us for one in range(4)} == {200_000}
 
 
 @pytest.mark.quality
@@ -87,15 +88,15 @@ def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
     [(ONCE, FailsOverwritten), (OWN.replace(protocol=f"{VR}:Replica"), f"{VR}:PaperRecovery")],
 )
 def test_the_bug_is_found_in_a_run_that_the_correct_protocol_passes(correct, bug):
-    search = StepFaults(correct.replace(protocol=bug), CHECKS)
+    search = CoverageGuided(correct.replace(protocol=bug), CHECKS)
 
     # Only one kind of run finds each, in one of several hundred seeds.
     if bug is FailsOverwritten:
-        attempt, first_seed = partial(search.attempt_part, "faults at steps"), sized(ci=520, full=0)
+        attempt, first_seed = partial(search.attempt_kind, "faults at steps"), sized(ci=520, full=0)
     else:
         for seed in range(50):  # these show the steps of a recovery
-            search.attempt(seed)
-        attempt, first_seed = partial(search.attempt_part, "stale messages"), 0
+            search.attempt_aimed(seed)
+        attempt, first_seed = partial(search.attempt_kind, "stale messages"), 0
     found = next(one for one in map(attempt, range(first_seed, 1_500)) if one.violation)
 
     schedule, fixed = found.schedule(), found.scenario.replace(protocol=correct.protocol)

@@ -13,8 +13,9 @@ from paxos_des.cluster.faults.steps import watch_steps
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import could_be_drawn, keeps_bound
-from paxos_des.search.fuzzing.default_search import Unnamed
+from paxos_des.search.fuzzing.default_search import Unnamed, planned_kinds
 from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.strategies import held_messages
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.testing import runs, scenarios
 
@@ -34,7 +35,7 @@ def held_runs(scenario, count):
     """Yield runs with held messages, each with its seed and its search."""
     search = StepFaults(scenario, CHECKS)
     for number in range(count):
-        yield search.try_held(number), number, search
+        yield held_messages.run(search, number), number, search
 
 
 @pytest.mark.parametrize("bug", [FIGURE_8, OLD_VIEW], ids=lambda bug: bug.name)
@@ -107,7 +108,6 @@ def test_no_node_restarts_if_the_scenario_has_no_crashes():
         {"drop": 0},
         {"transport": "ordered"},
         {"delay": "5ms"},
-        {"liveness_deadline": "5s"},
         {"nemesis.kinds": ["crash"]},
         {"nemesis.every": "1s"},
         {"links": [{"from": "node-0", "to": "node-1", "drop": 0}]},
@@ -115,13 +115,13 @@ def test_no_node_restarts_if_the_scenario_has_no_crashes():
     ids=str,
 )
 def test_settings_can_rule_held_messages_out(keys):
-    search = StepFaults(scenario_of(OLD_VOTE.twin_keys(), **keys), CHECKS)
+    scenario = scenario_of(OLD_VOTE.twin_keys(), **keys)
 
-    assert ("held messages" in search.parts()) == (not keys)
+    assert ("held messages" in planned_kinds(scenario)) == (not keys)
 
 
 def test_the_built_in_paxos_gets_no_held_messages():
-    assert "held messages" not in StepFaults(Scenario.named("partitions"), CHECKS).parts()
+    assert "held messages" not in planned_kinds(Scenario.named("partitions"))
 
 
 @pytest.mark.quality

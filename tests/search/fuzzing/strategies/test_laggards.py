@@ -8,7 +8,7 @@ from experiments.bench import pmmc_bugs
 from paxos_des import Node, Request, simulate
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.laggards import may_lag, with_laggards
-from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare, with_lasting_faults
+from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns, with_lasting_faults
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process", "restored_import_path")
 
@@ -103,7 +103,7 @@ def test_a_log_that_only_one_replica_has_saved_stalls_the_others():
 
 def test_the_liveness_runs_of_a_search_include_laggards():
     scenario = Unnamed(pmmc_bugs.TWIN, {"requests": 3}).scenario()
-    share = LastingShare(scenario, with_lasting_faults(scenario), ("liveness",))
+    share = LivenessRuns(scenario, with_lasting_faults(scenario), ("liveness",))
     share.skip(64)
     scripts = (share.attempt(seed).scenario.faults for seed in range(1, 5))
 

@@ -16,6 +16,7 @@ from paxos_des.search.fuzzing.strategies.late_messages import (
     LateMessages,
     LatePlan,
 )
+from paxos_des.search.fuzzing.strategies.runs import Setup
 
 Query, Value = namedtuple("Query", "tag"), namedtuple("Value", "tag pair")  # noqa: PYI024
 Store, Stored = namedtuple("Store", "tag pair"), namedtuple("Stored", "tag")  # noqa: PYI024
@@ -127,7 +128,7 @@ def test_a_slow_type_is_late_for_all_then_for_a_minority_and_in_the_end_only_by_
 
 def test_keys_of_the_user_are_not_varied():
     scenario = OWN.replace(requests=2, drop=0.02, think_max="20ms", **{"nemesis.until": "100ms"})
-    for attempt in map(LateMessages(scenario, CHECKS).attempt, range(6)):
+    for attempt in map(LateMessages(Setup(scenario, CHECKS, guided=None)).attempt, range(6)):
         for key in ("requests", "drop", "think_max_us"):
             assert getattr(attempt.scenario, key) == getattr(scenario, key)
         assert attempt.scenario.nemesis.until_us == 100_000
@@ -139,13 +140,12 @@ def test_keys_of_the_user_are_not_varied():
 )
 def test_no_message_is_made_late_under_a_deadline_or_with_a_constant_delay(keys, part):
     search = CoverageGuided(OWN.replace(requests=2, nemesis=None, **keys), CHECKS)
-    search.attempt(1)
 
-    assert search.part == part
+    assert search.attempt(1).kind == part
 
 
 def test_answers_to_several_nodes_at_one_time_are_no_broadcast():
-    search = LateMessages(OWN, CHECKS)
+    search = LateMessages(Setup(OWN, CHECKS, guided=None))
     for seed in range(6):
         search.attempt(seed)
 
@@ -153,7 +153,7 @@ def test_answers_to_several_nodes_at_one_time_are_no_broadcast():
 
 
 def test_a_run_leaves_no_garbage():
-    search = LateMessages(Scenario.named("duel"), CHECKS)
+    search = LateMessages(Setup(Scenario.named("duel"), CHECKS, guided=None))
     search.attempt(0)  # it prepares the variant
     with only_new_garbage():
         search.attempt(0)
@@ -161,7 +161,7 @@ def test_a_run_leaves_no_garbage():
 
 
 def test_a_reader_that_does_not_wait_is_found_and_its_twin_passes():
-    search = LateMessages(OWN.replace(protocol=HastyReader), CHECKS)
+    search = LateMessages(Setup(OWN.replace(protocol=HastyReader), CHECKS, guided=None))
     found = next(one for one in map(search.attempt, range(300)) if one.violation)
 
     for kind, verdict in ((HastyReader, "violated"), (Abd, "ok")):

@@ -12,7 +12,8 @@ from sizes import sized
 from paxos_des import simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures.possible_runs import could_be_drawn
-from paxos_des.search.fuzzing.default_search import Unnamed, default_strategy
+from paxos_des.search.fuzzing.default_search import Unnamed, default_strategy, planned_kinds
+from paxos_des.search.fuzzing.strategies import log_gaps
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.testing import runs, scenarios
 
@@ -35,7 +36,7 @@ def test_overwriting_the_slot_after_a_gap_fails_in_runs_that_the_fix_passes(shap
     search = StepFaults(scenario_of(shape, "stops"), CHECKS)
     correct, seeds, found = scenario_of(shape).params, sized(ci=8, full=200), 0
     for number in range(seeds):
-        short = search.try_gap(number)
+        short = log_gaps.run(search, number)
         assert could_be_drawn(short.scenario, short.overrides)
         if short.attempt.violation:
             found += search.repeat(short, number).verdict == "violated"
@@ -90,6 +91,6 @@ def test_hypothesis_reaches_the_code_that_fills_a_gap():
 
 @pytest.mark.parametrize("keys", [{}, {"drop": 0}, {"transport": "ordered"}], ids=str)
 def test_only_links_that_may_lose_messages_get_gaps(keys):
-    search = StepFaults(scenario_of("batched", **keys), CHECKS)
+    scenario = scenario_of("batched", **keys)
 
-    assert ("log gaps" in search.parts()) == (not keys)
+    assert ("log gaps" in planned_kinds(scenario)) == (not keys)

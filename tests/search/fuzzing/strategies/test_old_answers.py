@@ -9,7 +9,8 @@ from experiments.detection.bugs import BUGS
 from paxos_des import Node, Request, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures.possible_runs import could_be_drawn, keeps_bound
-from paxos_des.search.fuzzing.default_search import Unnamed
+from paxos_des.search.fuzzing.default_search import Unnamed, planned_kinds
+from paxos_des.search.fuzzing.strategies import old_answers
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process", "restored_import_path")
@@ -88,7 +89,7 @@ def search_of(protocol, **keys):
 
 def failures_of(search, count):
     for number in range(count):
-        short = search.try_answers(number)
+        short = old_answers.run(search, number)
         if short.attempt.violation:
             found = search.repeat(short, number)
             assert found.violation.time_us == short.attempt.violation.time_us
@@ -124,7 +125,7 @@ def test_a_correct_protocol_passes_runs_that_its_scenario_allows(keys):
     scenario = Unnamed(Counter, keys).scenario()
     search, kinds = StepFaults(scenario, CHECKS), set()
     for number in range(sized(ci=10, full=500)):
-        short = search.try_answers(number)
+        short = old_answers.run(search, number)
         assert short.attempt.violation is None
         assert could_be_drawn(scenario, short.overrides)
         assert keeps_bound(scenario, scenario.nemesis, short.faults)
@@ -139,4 +140,4 @@ def test_the_runs_need_losses_and_crashes(keys):
     own = Unnamed(Counter, {}).scenario()
     scenario = own.replace(**keys).with_given_keys(own.given_keys)
 
-    assert ("old answers" in StepFaults(scenario, CHECKS).parts()) == (not keys)
+    assert ("old answers" in planned_kinds(scenario)) == (not keys)

@@ -12,9 +12,11 @@ from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import could_be_drawn
+from paxos_des.search.fuzzing.default_search import planned_kinds
 from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.strategies import shifting_quorums
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run
 from paxos_des.testing import runs, scenarios
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
@@ -30,10 +32,10 @@ def shifted_runs():
     def generate(scenario, seeds):
         search = StepFaults(scenario, CHECKS)
         for number in range(seeds):
-            if "shifting quorums" in search.parts():
-                yield number, search.try_shifting(number)
+            if "shifting quorums" in planned_kinds(scenario) and shifting_quorums.target(search):
+                yield number, shifting_quorums.run(search, number)
             else:
-                search.try_short(number)
+                quick_run(search, number)
 
     return generate
 
@@ -144,6 +146,6 @@ def test_the_users_fault_rate_is_kept(shifted_runs):
 def test_without_clients_most_runs_have_a_fault_before_the_first_decision():
     search, early = StepFaults(scenario_of(), CHECKS), 0
     for number in range(50):
-        early += any(fault_of(one).at_us < 150_000 for one in search.try_short(number).faults)
+        early += any(fault_of(one).at_us < 150_000 for one in quick_run(search, number).faults)
 
     assert early > 30

@@ -3,7 +3,6 @@
 from collections import namedtuple
 from functools import partial
 from itertools import pairwise
-from unittest.mock import patch
 
 import pytest
 from hypothesis import Phase, given, seed, settings
@@ -16,7 +15,9 @@ from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import InputError, ScenarioError
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.default_search import Unnamed
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.strategies import split_writes
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run
 from paxos_des.testing import UntestedWarning, runs, scenarios
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
@@ -183,9 +184,9 @@ def split_runs(protocol, keys, count):
     """Yield runs with such crashes, each with a function that replays it."""
     search = StepFaults(Unnamed(protocol, keys).scenario(), CHECKS)
     for number in range(4):
-        search.try_short(number)
+        quick_run(search, number)
     for number in range(count):
-        short = search.try_split(number)
+        short = split_writes.run(search, number)
         yield short, partial(search.repeat, short, number)
 
 
@@ -257,19 +258,17 @@ def test_the_crashes_keep_the_limits_of_the_nemesis(every_us):
     ids=str,
 )
 def test_settings_can_rule_the_crashes_out(keys, is_allowed):
-    search = StepFaults(Unnamed(Ledger, {"nodes": 1, **keys}).scenario(), CHECKS)
+    search = CoverageGuided(Unnamed(Ledger, {"nodes": 1, **keys}).scenario(), CHECKS)
 
-    with patch.object(search, "try_split", wraps=search.try_split) as try_split:
-        for number in range(24):
-            search.attempt(number)
+    kinds = {search.attempt_aimed(number).kind for number in range(24)}
 
-    assert try_split.called == is_allowed
+    assert ("split writes" in kinds) == is_allowed
 
 
 def test_a_search_without_them_says_so_and_is_not_resumed_with_them(tmp_path):
     report = fuzz(protocol=Ledger, nodes=1, seeds=1, folder=tmp_path, disk_faults={"torn": 0})
 
-    assert "two writes" in " ".join(report.not_tried)
+    assert report.ruled_out["split writes"] == ["disk_faults"]
     with pytest.raises(InputError, match="splits writes"):
         fuzz(protocol=Ledger, nodes=1, seeds=1, folder=tmp_path)
 

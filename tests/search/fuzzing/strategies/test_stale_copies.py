@@ -14,7 +14,7 @@ from paxos_des.cluster.director import StepPlan, StepRule
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.fuzzing.strategies.stale_copies import StaleCopies, links_with_copies
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run
 
 OWN = Scenario.named("own")
 Ask, Answer = namedtuple("Ask", ""), namedtuple("Answer", "")  # noqa: PYI024
@@ -55,7 +55,7 @@ def copies_of_asker(fault_us, slowest="1s", duplicate=0.0):
         cluster.machines["node-0"].watch_inputs(inputs.append)
 
     simulate(scenario, seed=0, extend=extend)
-    fates = made[0].fates()
+    fates = made[0].fates_in(attempt)
     copies = [(one.key.copy, one.answer) for one in fates if one.key.kind == "duplicate-delay"]
     # A random duplicate never arrives as well.
     assert [type(getattr(item, "message", None)) for item in inputs].count(Answer) == 5 + len(
@@ -149,7 +149,7 @@ def test_a_copy_shows_the_bug_in_an_ordinary_schedule_that_its_twin_passes(bug, 
     scenario = OWN.replace(protocol=bug, **keys)
     search = StepFaults(scenario, CHECKS)
     for seed in range(500):
-        short = search.try_short(seed)
+        short = quick_run(search, seed)
         if short.attempt.violation:
             found = search.repeat(short, seed)
             schedule = found.schedule()

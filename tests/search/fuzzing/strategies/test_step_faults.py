@@ -14,7 +14,8 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies import varied_keys
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run, slow_run
 from paxos_des.search.fuzzing.variation import step_kinds
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs
@@ -35,7 +36,7 @@ def paxos(*kinds, nemesis=(), **keys):
 
 def short_runs(scenario, count):
     search = StepFaults(scenario, CHECKS)
-    return [(search.try_slow if one % 4 == 3 else search.try_short)(one) for one in range(count)]
+    return [(slow_run if one % 4 == 3 else quick_run)(search, one) for one in range(count)]
 
 
 def spans(short, kinds=None):
@@ -71,9 +72,9 @@ def test_the_heartbeat_of_a_single_leader_goes_to_nobody_and_is_no_step():
 def test_a_short_run_leaves_no_garbage():
     search = StepFaults(Scenario.named("partitions"), CHECKS)
     for number in range(3):  # the first runs prepare their variants
-        search.try_short(number)
+        quick_run(search, number)
     with only_new_garbage():
-        assert sum(len(search.try_short(number).faults) for number in range(3))
+        assert sum(len(quick_run(search, number).faults) for number in range(3))
         assert gc.collect() == 0
 
 
@@ -100,7 +101,7 @@ def test_a_leader_is_mostly_cut_off_with_one_acceptor_and_may_restart_meanwhile(
     search, companions, restarts = StepFaults(scenario, CHECKS), [], set()
     for number in range(60):
         leader = None
-        for fault in map(fault_of, search.try_short(number).faults):
+        for fault in map(fault_of, quick_run(search, number).faults):
             if fault.kind == "partition" and fault.groups[0][0].startswith("proposer"):
                 leader, *others = fault.groups[0]
                 companions.append([name.partition("-")[0] for name in others])
@@ -146,10 +147,10 @@ def test_the_faults_as_overrides_give_the_same_run_with_the_nemesis(delay):
     ],
 )
 def test_bugs_behind_long_timeouts_are_found_and_their_twins_pass(bug, twin, nodes):
-    search = StepFaults(OWN.replace(protocol=bug, nodes=nodes), CHECKS)
-    attempt = search.attempt
+    search = CoverageGuided(OWN.replace(protocol=bug, nodes=nodes), CHECKS)
+    attempt = search.attempt_aimed
     if bug is long_timeouts.GrantLostInCrash:  # the whole mix needs about a thousand seeds
-        attempt = partial(search.attempt_part, "slow faults")
+        attempt = partial(search.attempt_kind, "slow faults")
 
     found = next(one for one in map(attempt, range(1_000)) if one.violation)
 
@@ -177,8 +178,8 @@ def test_the_default_search_finds_a_bug_at_steps_and_its_twin_passes():
 
 
 def failures_with_rules(scenario):
-    search = StepFaults(scenario, CHECKS)
-    attempts = (search.attempt_part("faults at steps", seed) for seed in range(300))
+    search = CoverageGuided(scenario, CHECKS)
+    attempts = (search.attempt_kind("faults at steps", seed) for seed in range(300))
     return (attempt for attempt in attempts if attempt.violation)
 
 
