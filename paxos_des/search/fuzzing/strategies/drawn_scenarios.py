@@ -15,7 +15,7 @@ from paxos_des.search.fuzzing.strategies.many_scenarios import (
 )
 from paxos_des.search.fuzzing.strategies.mix import work_of
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
-from paxos_des.search.fuzzing.strategies.strategy import Strategy
+from paxos_des.search.fuzzing.strategies.runs import Runs
 
 ROUND_SIZE = 1024
 TURN_EVENTS = 4_000
@@ -24,7 +24,7 @@ SEEDS_PER_LONGER_TURN = 16
 """A turn has at most one seed, and one more for each so many that its round has had."""
 
 
-class DrawnScenarios(Strategy):
+class DrawnScenarios(Runs):
     """Takes from a scenario only the keys that a user has set."""
 
     learns = True

@@ -55,7 +55,7 @@ def copies_of_asker(fault_us, slowest="1s", duplicate=0.0):
         cluster.machines["node-0"].watch_inputs(inputs.append)
 
     simulate(scenario, seed=0, extend=extend)
-    fates = made[0].fates_in(attempt)
+    fates = made[0].fates_in(attempt=None)
     copies = [(one.key.copy, one.answer) for one in fates if one.key.kind == "duplicate-delay"]
     # A random duplicate never arrives as well.
     assert [type(getattr(item, "message", None)) for item in inputs].count(Answer) == 5 + len(
