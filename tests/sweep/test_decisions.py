@@ -100,3 +100,24 @@ def test_a_sweep_warns_of_unreached_marks_even_when_it_reuses_its_runs(tmp_path)
         with pytest.warns(UserWarning, match="no run of Marked reached 'never'") as caught:
             sweep({"failed_nodes": [0, 3]}, protocol=Marked, out=tmp_path, **KEYS)
         assert len(caught) == 1
+
+
+class Hesitant(Majority):
+    def on_start(self):
+        self.heard = {self.name}
+        self.set_timer("hello", 5)
+
+    def on_timer(self, _):
+        self.send(self.peers, Hello())
+        self.set_timer("hello", 5)
+
+    def on_message(self, sender, _):
+        self.learned(0, "value")
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize(("keys", "decided"), [({}, 1), ({"horizon": "2s"}, None)])
+def test_the_default_horizon_leaves_a_slow_protocol_time_to_decide(keys, decided):
+    table = sweep({"failed_nodes": [0, 1]}, protocol=Hesitant, **KEYS, **keys)
+
+    assert list(table["decided"]) == [decided] * 4
