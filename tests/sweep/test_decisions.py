@@ -116,7 +116,7 @@ class Hesitant(Majority):
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-@pytest.mark.parametrize(("keys", "decided"), [({}, 1), ({"horizon": "2s"}, None)])
+@pytest.mark.parametrize(("keys", "decided"), [({}, 1), ({"horizon": "2s"}, 0)])
 def test_the_default_horizon_leaves_a_slow_protocol_time_to_decide(keys, decided):
     table = sweep({"failed_nodes": [0, 1]}, protocol=Hesitant, **KEYS, **keys)
 
