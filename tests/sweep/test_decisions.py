@@ -111,7 +111,7 @@ class Hesitant(Majority):
         self.send(self.peers, Hello())
         self.set_timer("hello", 5)
 
-    def on_message(self, sender, _):
+    def on_message(self, _sender, _):
         self.learned(0, "value")
 
 
