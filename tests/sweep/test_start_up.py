@@ -374,7 +374,7 @@ class Sleeps(Node):
         (Strict, {"params": {"start": 30}}, 2),
         (Strict, {"params": {"start": 30}, "faults": [{"at": "0s", "fail": "node-0"}]}, 2),
         (Sessions, {"clients": 2}, 2),
-        (Sessions, {"delay": "200ms"}, 400),
+        (Sessions, {"delay": "200ms", "max_in_flight": "all"}, 400),
     ],
 )
 def test_an_awkward_start_changes_no_number(protocol, keys, latency_ms):
