@@ -263,7 +263,7 @@ class Misspelt(Leader):
     [
         (["--protocol", f"{__name__}:NeverAnswers", "--no-shrink"], "was not answered"),
         (["--protocol", f"{__name__}:Misspelt"], "Not tested: Misspelt.on_learned."),
-        (["--set", "retransmit_timeout=1s"], "Not tested: liveness."),
+        (["--set", "liveness_deadline=none"], "Not tested: liveness."),
     ],
 )
 def test_the_first_lines_say_what_was_not_judged(words, answer):

@@ -6,8 +6,7 @@ from sizes import sized
 
 from paxos_des import simulate
 from paxos_des.search.drawing.fitter import Fitter
-from paxos_des.search.fuzzing.default_search import Unnamed
-from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario, scripts_around
+from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario
 from paxos_des.sim.delays import ALL, quantile_function
 from paxos_des.testing import runs, scenarios
 
@@ -69,14 +68,12 @@ def test_generated_times_are_partially_synchronous_and_given_ones_stay(keys):
 
 @pytest.mark.parametrize("keys", [{}, {"liveness_deadline": "10s"}], ids=",".join)
 def test_fuzz_has_aggressive_timeouts_only_without_a_deadline(keys):
-    fitter, scripts = (
-        Fitter(keys, with_further=True),
-        scripts_around(Unnamed(None, keys).scenario()),
-    )
+    fitter = Fitter(keys, with_further=True)
 
-    for draw in (scripts.draw, lambda seed: draw_scenario(fitter, seed)):
-        aggressive = [one for one in map(draw, range(80)) if not has_timely_heartbeats(one)]
-        assert {one.liveness_deadline_us for one in aggressive} == (set() if keys else {None})
+    drawn = (draw_scenario(fitter, seed) for seed in range(80))
+
+    aggressive = [one for one in drawn if not has_timely_heartbeats(one)]
+    assert {one.liveness_deadline_us for one in aggressive} == (set() if keys else {None})
 
 
 @settings(max_examples=sized(ci=10, full=1_000), phases=[Phase.generate], derandomize=True)

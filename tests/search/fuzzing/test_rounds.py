@@ -7,13 +7,18 @@ import pytest
 from sizes import sized
 
 from paxos_des import InputError, simulate
+from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of
 from paxos_des.paxos import Acceptor, Leader, Nack
+from paxos_des.paxos.multi_paxos import Paxos
 from paxos_des.paxos.mutants.acceptor_bugs import SendsNoNack
 from paxos_des.search.fuzzing.default_search import Unnamed, default_strategy
 from paxos_des.search.fuzzing.strategies.many_scenarios import scripts_around
+from paxos_des.search.fuzzing.strategies.runs import Setup
+from paxos_des.search.fuzzing.strategies.script_runs import ScriptRuns
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+DEADLINE = "liveness_deadline"
 VALUES = {
     "acceptors": (1, 2, 4, 12),
     "leaders": (1, 3, 4),
@@ -51,6 +56,10 @@ def scripts_with(**keys):
     return scripts_around(Unnamed(None, keys).scenario())
 
 
+def script_runs(checks=CHECKS, **keys):
+    return ScriptRuns(Setup(Unnamed(None, keys).scenario(), checks, guided=None))
+
+
 def some_scripts(count=20, **keys):
     return list(map(scripts_with(**keys).draw, range(count)))
 
@@ -66,40 +75,41 @@ def test_any_keys_stay_and_correct_paxos_passes_with_them(key):
             wanted = Unnamed(None, keys).scenario()
         except InputError:
             continue
-        if (scripts := scripts_around(wanted)) is None:
-            assert "liveness_deadline" in keys
-            continue
         seed, runs = random.randrange(10**6), runs + 1
-        drawn = scripts.draw(seed)
+        drawn = scripts_around(wanted).draw(seed)
 
         kept = drawn.to_full_dict()
-        if "drop" in keys and drawn.liveness_deadline_us:  # the loss ends with the script
-            kept["drop"] = drawn.faults[0].share
-        assert all(kept[name] == wanted.to_full_dict()[name] for name in keys)
-        assert simulate(drawn, seed=seed, record="nothing").first_violation is None, (keys, seed)
+        assert all(kept[name] == wanted.to_full_dict()[name] for name in keys.keys() - {DEADLINE})
+        assert script_runs(**keys).attempt(seed).violation is None, (keys, seed)
 
 
 @pytest.mark.parametrize(
-    "keys", [{"drop": 0.15}, {"delay": "exponential 80ms"}, {"requests": 20}, {"clients": 2}]
+    "keys", [{"drop": 0.15}, {"horizon": "30s"}, {"requests": 20}, {"clients": 2}]
 )
 def test_a_key_of_the_network_or_the_load_hides_no_stall_of_a_variant(keys):
-    runs = (simulate(one, record="nothing") for one in some_scripts(protocol=SendsNoNack, **keys))
+    runs = script_runs(("liveness",), protocol=SendsNoNack, **keys)
 
-    assert any(run.verdicts["liveness"] == "violated" for run in runs)
+    assert any(runs.attempt(seed).violation for seed in range(20))
 
 
-def test_each_script_has_room_for_its_deadline_and_clients_ask_each_leader():
+def test_only_a_variant_is_blamed_for_a_deadline_that_it_merely_misses(monkeypatch):
+    runs = script_runs(protocol="round-not-raised-after-nack")
+    seed = next(seed for seed in range(60) if runs.attempt(seed).violation)
+
+    assert not runs.attempt(seed).is_stuck
+    monkeypatch.setattr(Paxos, "control", None)
+    assert runs.attempt(seed).late
+
+
+def test_clients_ask_each_leader():
     for scenario in some_scripts(leaders=3):
-        end_us = max(fault.at_us + fault.length_us for fault in scenario.faults)
-
-        assert scenario.horizon_us > end_us + scenario.liveness_deadline_us
         assert {fault.asks for fault in scenario.faults} >= set(scenario.leader_names)
 
 
 @pytest.mark.parametrize(
-    "keys", [{"nemesis": "none"}, {"faults": []}, {"failed_nodes": 1}, {"liveness_deadline": "1s"}]
+    "keys", [{"nemesis": "none"}, {"faults": [{"at": "1s", "heal": "all"}]}, {"failed_nodes": 1}]
 )
-def test_the_faults_or_the_short_deadline_of_a_user_get_no_script(keys):
+def test_the_faults_of_a_user_get_no_script(keys):
     assert scripts_with(**keys) is None
 
 

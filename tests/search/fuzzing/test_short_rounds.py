@@ -89,7 +89,7 @@ def test_short_rounds_give_each_part_its_share_of_the_events(monkeypatch, longes
         assert events[part] / events.total() == pytest.approx(share, abs=error), part
 
 
-def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):
+def test_short_rounds_give_scripts_their_share_of_the_events(monkeypatch):
     def attempt(search, seed):
         return unsimulated("script" if search.scenario.has_script else "first", seed, 1_500)
 
@@ -99,7 +99,7 @@ def test_short_rounds_give_scripts_half_of_the_events(monkeypatch):
 
     events = events_by_kind(worker, worker._strategy)
 
-    assert 0.47 < events["script"] / events.total() < 0.53
+    assert 0.47 < events["scripts"] / (events.total() - events["liveness"]) < 0.53
     assert events["later"] > events["first"]
 
 

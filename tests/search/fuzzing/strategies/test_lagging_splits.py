@@ -139,7 +139,7 @@ def test_the_faults_keep_the_limits_of_the_nemesis():
         {"disk_faults.torn": 0},
         {"nemesis.without": ["partition"]},
         {"nemesis.every": "1s"},
-        {"nemesis.lasts": ["1ms", "2s"]},
+        {"nemesis.lasts": ["1ms", "100ms"]},
     ],
     ids=str,
 )
