@@ -14,14 +14,15 @@ import sys
 import threading
 import types
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextvars import ContextVar
 from enum import Enum
 from functools import cached_property, partial, partialmethod, singledispatchmethod
+from itertools import chain
 from logging import Logger
 from operator import is_
 from types import CodeType, FunctionType, ModuleType
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.node.runtime.node_copies import Walk, content_of
@@ -56,10 +57,43 @@ _WRAPPERS = {
     types.MethodWrapperType: ("__self__",),
 }
 """Classes whose objects only refer to others, by these attributes."""
+_PLAIN_CONTAINERS = frozenset((dict, types.MappingProxyType, list, tuple, set, frozenset))
+"""Iterating over one of these shows all that it holds."""
 _MISSING = object()
 
 Look = Callable[[], list[Any]]
 """Returns what an object holds at present."""
+
+
+class _Watch(NamedTuple):
+    where: str
+    look: Look
+    before: list[Any]
+
+
+class _Containers:
+    """Tells whether any of many built-in containers has changed, without a call for each."""
+
+    def __init__(self) -> None:
+        self._known: dict[int, object] = {}
+        self._views: list[Iterable[Any]] = []
+        self._items: list[Any] = []
+
+    def add(self, container: Iterable[Any]) -> None:
+        if id(container) in self._known:
+            return
+        self._known[id(container)] = container
+        self._views.append(container)
+        if isinstance(container, Mapping):
+            self._views.append(container.values())
+        self._views.append((_MISSING,))  # else an item could move to the next one unnoticed
+
+    def has_changed(self) -> bool:
+        """Return whether an item has come, gone or been replaced since the last `remember`."""
+        return not _are_identical(list(chain.from_iterable(self._views)), self._items)
+
+    def remember(self) -> None:
+        self._items = list(chain.from_iterable(self._views))
 
 
 class SharedState:
@@ -77,7 +111,9 @@ class SharedState:
         self.objects: dict[int, object] = {}
         self.unseen: dict[str, None] = {}
         self._kinds = scenario.definition.classes
-        self._looks: list[tuple[str, Look, list[Any]]] = []  # where, and what it held at first
+        self._container_watches: list[_Watch] = []
+        self._containers = _Containers()
+        self._other_watches: list[_Watch] = []
         self._caches: list[tuple[str, Any]] = []
         self._misses: dict[int, int] = {}
         self._variables: set[tuple[int, str]] = set()  # of modules, by the `id` of their names
@@ -99,15 +135,24 @@ class SharedState:
                 self._visit(where, one)
 
     def require_unchanged(self) -> None:
-        for where, look, before in self._looks:
-            now = look()
-            if len(now) != len(before) or not (
-                all(map(is_, now, before)) or all(map(self._is_same, now, before))
-            ):
-                self._refuse(f"it changes {where}, which all nodes share", where)
+        if self._containers.has_changed():
+            are_identical = [self._require_equal(one) for one in self._container_watches]
+            if all(are_identical):  # a copy may change later, although its container does not
+                self._containers.remember()
+        for watch in self._other_watches:
+            self._require_equal(watch)
         for where, function in self._caches:
             if function.cache_info().misses != self._misses[id(function)]:
                 self._examine_cache(where, function)
+
+    def _require_equal(self, watch: _Watch) -> bool:
+        """Refuse a change. Return whether all parts are even the same objects as at first."""
+        now, before = watch.look(), watch.before
+        if _are_identical(now, before):
+            return True
+        if len(now) != len(before) or not all(map(self._is_same, now, before)):
+            self._refuse(f"it changes {watch.where}, which all nodes share", watch.where)
+        return False
 
     def _is_same(self, now: object, before: object) -> bool:
         """Whether two parts are equal. Some objects make their parts anew for each look."""
@@ -127,14 +172,20 @@ class SharedState:
         message = f"cannot explore {kind.__name__}: {why} ({place}); keep all state in the nodes"
         raise InputError(message)
 
-    def _watch(self, where: str, look: Look) -> None:
-        self._looks.append((where, look, look()))
-        self._todo += [(where, part) for part in self._looks[-1][2]]
+    def _watch(self, where: str, look: Look, source: Any = None) -> None:
+        """Watch what `look` returns. If that depends on one object, it is the `source`."""
+        watch = _Watch(where, look, look())
+        if type(source) in _PLAIN_CONTAINERS and _are_identical(look(), watch.before):
+            self._container_watches.append(watch)
+            self._containers.add(source)
+        else:
+            self._other_watches.append(watch)
+        self._todo += [(where, part) for part in watch.before]
 
     def _watch_names(self, where: str, names: Mapping[str, Any]) -> None:
         own = written_members(names)
         self._todo += [(f"{where}.{name}", own[name]) for name in own if name not in _OF_PYTHON]
-        self._watch(f"an attribute of {where}", partial(_own_items, names))
+        self._watch(f"an attribute of {where}", partial(_own_items, names), names)
 
     def _visit(self, where: str, one: Any) -> None:
         kind = type(one)
@@ -172,12 +223,12 @@ class SharedState:
         for name in _global_names(code) if self._is_users(names.get("__name__")) else ():
             if (id(names), name) not in self._variables and name not in _OF_PYTHON:
                 self._variables.add((id(names), name))
-                self._watch(name, partial(_variable, names, name))
+                self._watch(name, partial(_variable, names, name), names)
 
     def _visit_object(self, where: str, one: object) -> None:
         self._todo.append((where, type(one)))
         try:
-            self._watch(where, partial(_held_by, one))
+            self._watch(where, partial(_held_by, one), one)
         except TypeError:
             if isinstance(one, types.GeneratorType):
                 self._refuse(f"all nodes share the generator {where}", where)
@@ -206,6 +257,10 @@ class SharedState:
         if not are_constant:
             function.cache_clear()
         self._misses[id(function)] = function.cache_info().misses
+
+
+def _are_identical(now: list[Any], before: list[Any]) -> bool:
+    return len(now) == len(before) and all(map(is_, now, before))
 
 
 def _is_constant(value: object) -> bool:

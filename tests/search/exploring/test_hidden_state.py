@@ -164,11 +164,20 @@ def test_attributes_of_a_message_that_are_no_fields_are_seen(is_right):
 
 STACK, TABLE, COUNTER, CONTEXT = [], {"a": 1}, itertools.count(), ContextVar("context")
 LOCAL, NUMBERS = threading.local(), (number for number in itertools.count())
+HOLDER = [FIRST := ([],)]
 
 
 def toggle(_):
     """Change a variable, and change it back with the next call."""
     STACK.pop() if STACK else STACK.append(1)
+
+
+def in_equal_copy(_):
+    """Replace a value by an equal one, and change that one with a later call."""
+    if HOLDER[0] is not FIRST:
+        HOLDER[0][0].append(1)
+    else:
+        HOLDER[0] = ([],)
 
 
 def in_default(value, kept=[]):  # noqa: B006
@@ -203,6 +212,7 @@ def list_of(name, *, kind):
     ("change", "named"),
     [
         (toggle, "STACK"),
+        (in_equal_copy, "HOLDER"),
         (in_default, "a default argument of in_default"),
         (in_attribute, "an attribute of in_attribute"),
         (in_new_global, "LAST"),
