@@ -1,10 +1,11 @@
-"""Count the summaries that quote the faulty line, for bugs that are edits of a correct protocol.
+"""Count the summaries that quote the faulty line or show a guilty step.
 
 python -m experiments.planted.quoted
 python -m experiments.planted.quoted held-out
 python -m experiments.planted.quoted --search raft.on_message.12
 
-The bugs are those of the detection benchmark, of the starter, and planted mistakes.
+The bugs are edits of a correct protocol: those of the detection benchmark, of the starter, and
+planted mistakes. Their schedules are stored, so the result does not depend on the search.
 """
 
 import lzma
@@ -26,8 +27,10 @@ from experiments.bench.starter_bugs import BUGS as STARTER_BUGS
 from experiments.detection.bugs import BUGS, Bug
 from experiments.detection.proofs import Proof, proof_of
 from experiments.detection.search import Job, search
+from experiments.planted.guilty import guilty_steps
 from experiments.planted.mistakes import PROTOCOLS
 from experiments.planted.run import KEYS
+from paxos_des import Run
 
 SHRUNK = Path(__file__).with_name("proofs.json.xz")
 """Shrunk proofs by the name of their bug. The other bugs use those of the detection benchmark."""
@@ -42,9 +45,10 @@ _STARTER = "../paxos_des/cli/starter/multi.py.template"
 
 
 class Score(NamedTuple):
-    """Whether a summary quotes a faulty line, and how long it is."""
+    """Whether a summary quotes a faulty line and shows a guilty step, and how long it is."""
 
     is_quoted: bool
+    has_guilty_step: bool
     lines: int
     characters: int
 
@@ -112,27 +116,47 @@ def statement_starts(source: str, numbers: set[int]) -> set[int]:
     return starts
 
 
-def summary_and_faulty_lines(name: str, proof: Proof) -> tuple[str, set[str]]:
-    """Return the summary of a proof, and each `file:line` that would point to its bug."""
+class Case(NamedTuple):
+    """A failing run, the file with its bug, and the source of that file without the bug."""
+
+    run: Run
+    file: Path
+    correct: str
+
+    def faulty_places(self) -> set[str]:
+        """Return each `file:line` that would point to the bug."""
+        source = self.file.read_text(encoding="utf-8")
+        changed = faulty_lines(self.correct, source)
+        numbers = changed | statement_starts(source, changed)
+        return {f"{self.file.name}:{number}" for number in numbers}
+
+
+def case_of(name: str, proof: Proof) -> Case:
     bug = bug_named(name)
     keys = bug.buggy_keys()
     if _is_planted(bug):
         correct = PROTOCOLS[name.partition(".")[0]].file
     else:
         correct = _file_in(bug.twin_keys()["protocol"])
-    file = _file_in(keys["protocol"])
-    source = file.read_text(encoding="utf-8")
-    changed = faulty_lines(correct.read_text(encoding="utf-8"), source)
     run = proof.replay(keys)
     assert run.first_violation is not None, f"{name}: the proof no longer fails"
-    numbers = changed | statement_starts(source, changed)
-    return run.explain(), {f"{file.name}:{number}" for number in numbers}
+    return Case(run, _file_in(keys["protocol"]), correct.read_text(encoding="utf-8"))
 
 
-def score_of(summary: str, faulty: set[str]) -> Score:
-    """Score a summary. A line that it names only as `line N` is not quoted."""
-    cited = re.findall(r"\w+\.py:\d+", summary)
-    return Score(not faulty.isdisjoint(cited), len(summary.splitlines()), len(summary))
+def cites(summary: str, places: set[str]) -> bool:
+    """Return whether a summary names one of these places. A mere `line N` does not count."""
+    return not places.isdisjoint(re.findall(r"\w+\.py:\d+", summary))
+
+
+def score_of(case: Case) -> Score:
+    summary = case.run.explain()
+    shown = {int(number) for number in re.findall(r"(?m)^#(\d+) ", summary)}
+    return Score(
+        is_quoted=cites(summary, case.faulty_places()),
+        has_guilty_step=not shown.isdisjoint(guilty_steps(*case)),
+        lines=len(summary.splitlines()),
+        characters=len(summary),
+    )
 
 
 def add_proof(name: str) -> bool:
@@ -156,13 +180,16 @@ def main(arguments: list[str] | None = None) -> int:
             return 0 if add_proof(asked.search) else 1
         for name, proof in proofs_by_name().items():
             if is_held_out(name) == (asked.part == "held-out"):
-                scores.append(score_of(*summary_and_faulty_lines(name, proof)))
+                scores.append(score_of(case_of(name, proof)))
                 if asked.part == "tuning" and not scores[-1].is_quoted:
                     sys.stdout.write(f"- {name}: not quoted\n")
-    quoted, lines, characters = zip(*scores, strict=True)
+                if asked.part == "tuning" and not scores[-1].has_guilty_step:
+                    sys.stdout.write(f"- {name}: no guilty step\n")
+    quoted, guilty, lines, characters = zip(*scores, strict=True)
     sys.stdout.write(
-        f"{sum(quoted)} of {len(scores)} summaries quote a faulty line. "
-        f"The median has {median(lines):.0f} lines and {median(characters):,.0f} characters.\n"
+        f"Of {len(scores)} summaries, {sum(quoted)} quote a faulty line and {sum(guilty)} show a "
+        f"guilty step.\nThey have {sum(lines):,} lines in all. The median has {median(lines):.0f} "
+        f"lines and {median(characters):,.0f} characters.\n"
     )
     return 0
 

@@ -10,7 +10,6 @@ import argparse
 import platform
 import sys
 import warnings
-from collections.abc import Iterator
 from difflib import get_close_matches
 from enum import Enum
 from functools import partial
@@ -22,7 +21,6 @@ from experiments.children import in_a_child
 from experiments.detection.bugs import Bug
 from experiments.detection.report import Row, table
 from experiments.detection.search import SEEDS_APART, Job, Result, interrupted_after, search
-from experiments.planted.explained import explain_mistake
 from experiments.planted.mistakes import PROTOCOLS, Mistake, mistakes_of, sample_of
 from paxos_des import Scenario, simulate
 
@@ -92,20 +90,6 @@ def _median_and_largest(values: list[float], digits: int = 0) -> str:
     return f"{median(values):,.{digits}f} ({max(values):,.{digits}f})" if values else "-"
 
 
-def lines_on_summaries(jobs: dict[Mistake, Job]) -> Iterator[str]:
-    """Yield each mistake whose summary lacks something, and then the totals."""
-    summaries = guilty = with_method = 0
-    for mistake, job in jobs.items():
-        if found := in_a_child(partial(explain_mistake, mistake, job)):
-            summaries += 1
-            guilty += found.has_guilty_step
-            with_method += found.has_method
-            if not all(found):
-                lack = "no guilty step" if found.has_method else "no step runs its method"
-                yield f"- {mistake}: {lack}"
-    yield f"{summaries} summaries: {guilty} have a guilty step, and {with_method} run the method."
-
-
 def make_parser() -> argparse.ArgumentParser:
     parser = parser_of(__doc__)
     add = parser.add_argument
@@ -116,7 +100,6 @@ def make_parser() -> argparse.ArgumentParser:
     add("--shrink-seconds", type=positive, default=SHRINK_S, help="of CPU time, to shrink it")
     add("--list", choices=("not-found", "all"), help="print a line for each such mistake")
     add("--write", type=Path, metavar="FOLDER", help="only save the protocols with the mistakes")
-    add("--explained", action="store_true", help="judge the summaries, and not the search")
     return parser
 
 
@@ -156,10 +139,6 @@ def main(arguments: list[str] | None = None) -> int:
         jobs[mistake] = Job(keys, asked.seconds, first_seed, shrink_s=shrink_s)
     show(f"Seed {asked.seed}; up to {asked.seconds} s to search, {shrink_s} s to shrink.")
     show(f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}.\n")
-    if asked.explained:
-        for line in lines_on_summaries(jobs):
-            show(line)
-        return 0
     results: Results = {}
     for mistake in mistakes:
         # In a process of its own, no search gains from what an earlier one has prepared.

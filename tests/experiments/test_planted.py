@@ -9,7 +9,6 @@ import pytest
 from experiments.detection.bugs import Bug
 from experiments.detection.search import SEEDS_APART, Job, Result
 from experiments.planted import built_in, run
-from experiments.planted.explained import explain_mistake
 from experiments.planted.mistakes import PROTOCOLS, edits_of, mistakes_of, replaced, sample_of
 from experiments.planted.run import Outcome, try_mistake
 from paxos_des.search import fuzz
@@ -134,9 +133,3 @@ def test_built_in_bugs_are_counted_as_found_or_not(capsys):
     printed = capsys.readouterr().out
     assert re.search(r"refuses-higher-accept .* not found", printed)
     assert "| 1 of 1 |" in printed
-
-
-def test_the_summary_of_a_planted_mistake_runs_its_method():
-    mistake = left_out("raft", "self.current_term, self.voted_for = (term, candidate)")
-
-    assert explain_mistake(mistake, job_of(mistake, shrink_s=2)).has_method

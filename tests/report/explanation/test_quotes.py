@@ -6,6 +6,7 @@ import pytest
 from report.shrunk_runs import shrunk_run
 
 from experiments.planted import quoted
+from experiments.planted.guilty import guilty_steps
 from paxos_des import Node, Scenario, simulate
 
 
@@ -25,9 +26,32 @@ def test_the_assignment_that_chooses_the_second_value_is_quoted_with_its_input()
     ],
 )
 def test_the_faulty_line_is_cited(name):
-    summary, faulty = quoted.summary_and_faulty_lines(name, quoted.proofs_by_name()[name])
+    case = quoted.case_of(name, quoted.proofs_by_name()[name])
 
-    assert quoted.score_of(summary, faulty).is_quoted
+    assert quoted.cites(case.run.explain(), case.faulty_places())
+
+
+COUNTS = """
+from paxos_des import Node
+
+class Counter(Node):
+    def run(self):
+        for number in range(4):
+            yield self.sleep(0.01)
+            self.learned(0, {})
+"""
+
+
+def test_a_step_is_guilty_if_the_run_passes_with_the_fix_in_it(tmp_path):
+    file = tmp_path / "counts.py"
+    file.write_text(COUNTS.format("number // 3"), encoding="utf-8")
+    keys = {"nodes": 1, "requests": 0, "horizon": "1s", "stop_when": "horizon"}
+    run = simulate(Scenario(protocol=str(file), **keys), schedule=())
+
+    (guilty,) = guilty_steps(run, file, COUNTS.format("0"))
+
+    assert run.explain(step=guilty).split()[:3] == [f"#{guilty}", "40", "ms"]
+    assert simulate(run.scenario, schedule=()).verdict == "violated"  # the bug is back
 
 
 def test_the_benchmark_counts_changed_lines_and_those_near_an_omission():
@@ -36,7 +60,7 @@ def test_the_benchmark_counts_changed_lines_and_those_near_an_omission():
 
     assert quoted.faulty_lines("\n".join(correct), "\n".join(changed)) == {5}
     assert quoted.faulty_lines("\n".join(correct), "\n".join(omitted)) == {3, 4, 5, 6}
-    assert not quoted.score_of("(a.py:50 from line 5)", {"a.py:5"}).is_quoted
+    assert not quoted.cites("(a.py:50 from line 5)", {"a.py:5"})
 
 
 class GrantsBlindly(Node):
