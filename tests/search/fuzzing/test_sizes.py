@@ -74,6 +74,31 @@ def test_a_bug_of_every_size_is_not_blamed_on_a_size():
     assert (report.violated, report.size_advice) == (11, None)
 
 
+CHANCY = """
+from paxos_des import Node
+
+class Member(Node):
+    def on_start(self):
+        if self.name == "node-0":
+            assert not self.chance("bug", 0.1)
+
+    def on_request(self, request):
+        self.reply(request)
+"""
+
+
+def test_a_size_is_not_blamed_if_the_same_schedule_fails_with_the_usual_one():
+    write(source=CHANCY)
+    blamed = []
+    for first in range(0, 60, 10):
+        seeds = range(first, first + 10)
+        report = fuzz(protocol="mine.py", seeds=seeds, max_failures=1, shrink=False, **FEW)
+        if report.bugs and len(report.bugs[0].failure.scenario.groups["node"]) > 3:
+            blamed.append(report.size_advice)
+
+    assert set(blamed) == {None}
+
+
 @pytest.mark.parametrize(("sizes", "code"), [("(3,)", 0), ("3", 0), ("(3, 5)", 1)])
 def test_declared_sizes_replace_the_default_ones(sizes, code):
     write(f"    cluster_sizes = {sizes}\n")
