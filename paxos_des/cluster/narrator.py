@@ -6,7 +6,7 @@ a crash that waits for a write happens, and whether a fault or a timer lasts as 
 
 import re
 from bisect import bisect_left, bisect_right, insort
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from math import inf
@@ -53,7 +53,7 @@ from paxos_des.sim.events import (
 )
 from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES
 from paxos_des.sim.link_words import describe_partition, join_names
-from paxos_des.sim.storage import BRIEF_CRASHES, RESTART_US, LostWrite
+from paxos_des.sim.storage import BRIEF_CRASHES, RESTART_US, LostWrite, StableStorage
 from paxos_des.sim.trace import observe_all_data
 from paxos_des.support.time_limit import TimeIsUp
 
@@ -126,6 +126,17 @@ class _Span(NamedTuple):
     end_index: float = inf  # of the event
 
 
+class SplitCrash(NamedTuple):
+    """The writes that survive a crash, and those that it loses."""
+
+    kept: list[Write]
+    lost: list[Write]
+
+
+_RECENT_WRITES = 1_000
+"""The writes that the narrator remembers for each node. Far fewer wait for a disk."""
+
+
 class Narrator:
     """Watches a run, and then describes its overrides and faults. If it has watched none, it says
     what follows from the scenario.
@@ -151,7 +162,10 @@ class Narrator:
         self._operations: dict[tuple[NodeId, str], object] = {}  # by client and `ChoiceKey.what`
         self._set_us: dict[ChoiceKey, int] = {}
         self._lost = defaultdict[tuple[NodeId, int], list[EmitEvent]](list)  # by node and time
-        self._survivors: dict[tuple[NodeId, int], str] = {}  # likewise: what a crash kept and lost
+        self.split_crashes: dict[tuple[NodeId, int], SplitCrash] = {}  # likewise
+        self._writes = defaultdict[NodeId, deque[tuple[object, Write]]](
+            lambda: deque(maxlen=_RECENT_WRITES)
+        )  # each with the cause of its handler
         self._torn_us: dict[ChoiceKey, int] = {}
         self._timed: set[NodeId] = set()
         self._fired: set[tuple[NodeId, str, int]] = set()
@@ -175,8 +189,9 @@ class Narrator:
         self._readable = program_hooks().wording(cluster)
         if self._readable is None:
             for name, machine in cluster.machines.items():
-                if machine.stable_storage is not None:
-                    machine.stable_storage.on_crash = partial(self._on_crash, name)
+                if (storage := machine.stable_storage) is not None:
+                    storage.on_crash = partial(self._on_crash, name)
+                    storage.write_observers += (partial(self._on_write, name, storage),)
             _, overrides = cluster.choices.origin
             self._sent_words = SentWords({one.key.place for one in overrides})
         for kind in (*STOPS, *CONTINUES):
@@ -276,7 +291,7 @@ class Narrator:
             if due not in self._fired:
                 return f"set {describe_timer(key)} to {format_duration(answer)}"
         if key in self._torn_us:
-            return describe(override) + self._survivors.get((key.place[0], self._torn_us[key]), "")
+            return describe(override) + self.survivors(key.place[0], self._torn_us[key])
         added_us = self._added_us.get(key)
         added = f"; a fault adds {format_duration(added_us)}" if added_us else ""
         return describe(override) + added
@@ -313,11 +328,29 @@ class Narrator:
         elif key.kind in _ADDED_BY and '"send"' not in key.what:
             self._added_us[key] = self._amounts.get((key.place[0], _ADDED_BY[key.kind]), 0)
 
+    def _on_write(self, node: NodeId, storage: StableStorage, write: Write) -> None:
+        self._writes[node].append((storage.outbox.cause, write))
+
     def _on_crash(self, node: NodeId, kept: list[Write], lost: list[Write]) -> None:
+        """Note a crash that keeps some writes. The handler of the first lost write may have made
+        others that were already durable.
+        """
         assert self._cluster is not None, node
-        if kept and lost:
-            clause = f"; {node} keeps {_describe_writes(kept)}, but loses {_describe_writes(lost)}"
-            self._survivors[node, self._cluster.env.now] = clause
+        recent = self._writes.pop(node, ())
+        if not lost:
+            return
+        cause = next((cause for cause, write in recent if write is lost[0]), None)
+        unsaved = set(map(id, (*kept, *lost)))
+        durable = [write for one, write in recent if one is cause and id(write) not in unsaved]
+        if durable or kept:
+            self.split_crashes[node, self._cluster.env.now] = SplitCrash(durable + kept, lost)
+
+    def survivors(self, node: NodeId, at_us: int) -> str:
+        """Return a clause on the writes that a crash keeps, if it loses others."""
+        if (crash := self.split_crashes.get((node, at_us))) is None:
+            return ""
+        kept, lost = map(describe_writes, crash)
+        return f"; {node} keeps {kept}, but loses {lost}"
 
     def _on_send(self, entry: object) -> None:
         if type(entry) is SendEvent:
@@ -453,8 +486,8 @@ class Narrator:
             elif fault.waits_for_write:
                 span = self._span(node, applied, end_us)
                 times_us = [span[0]] if span else []
-            if fault.when == "between-writes":
-                yield from (self._survivors.get((node, at_us), "") for at_us in times_us)
+            if fault.state == "crash":
+                yield from dict.fromkeys(self.survivors(node, at_us) for at_us in times_us)
             for entry in (one for at_us in times_us for one in self._lost[node, at_us]):
                 if entry.index >= applied.next_event and fault.state == "crash":
                     lost = entry.what
@@ -566,7 +599,7 @@ def describe_action(table: dict[str, Any], primary: str, links: tuple[Any, ...] 
     return describe_fault(table, primary, f"{cut} ({shape})")
 
 
-def _describe_writes(writes: list[Write]) -> str:
+def describe_writes(writes: list[Write]) -> str:
     """Return what some writes change: "its writes of term and log[3] (deleted)"."""
     names = []
     for write in writes:

@@ -176,7 +176,7 @@ def first_difference(one: Sequence[TimelineEvent], other: Sequence[TimelineEvent
     for number, (event, another) in enumerate(zip(one, other, strict=False)):
         if event.entries == another.entries:  # much cheaper than their texts
             continue
-        if (event.at_us, event.node, event.text) != (another.at_us, another.node, another.text):
+        if (event.at_us, event.nodes, event.text) != (another.at_us, another.nodes, another.text):
             return number
     return -1 if len(one) == len(other) else max(0, min(len(one), len(other)) - 1)
 

@@ -74,3 +74,31 @@ def test_it_says_what_a_stale_read_returns_instead(open_page):
     page.locator("#steps .link").last.click()
 
     expect(page.locator("#head")).to_contain_text(re.compile("client-0 #1 read .*returns"))
+
+
+def test_it_does_not_invite_a_click_for_code(open_page):
+    page = open_page(cached_page_of(of_mutant("volatile-promise")))
+    hint = page.inner_text("#hint")
+
+    page.locator("#steps .link").first.click()
+
+    expect(page.locator("#hint")).not_to_have_text(hint)
+    page.go_back()
+    expect(page.locator("#hint")).to_have_text(hint)
+
+
+COLOURS = """() => [...document.querySelectorAll("#table .value")].map((one) => [one.textContent, one.classList[1]])"""  # noqa: E501 - JavaScript
+
+
+def test_a_value_keeps_its_colour(open_page):
+    page = open_page(cached_page_of(of_mutant("volatile-promise")))
+    original, seen = dict(page.evaluate(COLOURS)), set()
+
+    for link in page.locator("#steps .link").all():
+        link.click()
+        page.evaluate("go({ event: run.size - 1, slot: page.runs[0].focus })")
+        colours = dict(page.evaluate(COLOURS))
+        assert colours.items() <= original.items()
+        seen.add(tuple(colours.values()))
+        page.locator("#original").click()
+    assert ("v1",) in seen  # only the second value remains

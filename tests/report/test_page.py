@@ -7,7 +7,7 @@ import subprocess
 import sys
 from base64 import b64decode
 from gzip import decompress
-from itertools import count
+from itertools import accumulate, count
 from pathlib import Path
 from typing import Any
 
@@ -175,6 +175,23 @@ def test_the_diagram_of_a_slot_has_the_responses_that_the_steps_of_the_summary_s
 
     senders = [run["peer"][row] for row in last if data["texts"][run["label"][row]] == ["Promise"]]
     assert [data["nodes"][one][0] for one in senders] == ["acceptor-0", "acceptor-1"]
+
+
+@pytest.mark.parametrize("name", ["starter-lowest-vote", "no-resend"])
+def test_a_what_if_opens_at_its_first_event_that_the_original_run_lacks(name: str) -> None:
+    def events_of(run: dict[str, Any]) -> list[tuple[object, ...]]:
+        lost = [row in run["lost"] for row in range(len(run["node"]))]
+        columns = accumulate(run["time"]), run["node"], run["peer"], run["label"], run["mark"], lost
+        return list(zip(*columns, strict=True))
+
+    original, *others = data_of(page_of(shrunk_run(name)))["runs"]
+    known = set(events_of(original))
+
+    assert others
+    for other in others:
+        new = [event[0] for event in events_of(other) if event not in known]
+        opened = events_of(other)[other["start"]]
+        assert (opened not in known, opened[0]) == (True, new[0]), other["without"]
 
 
 def test_a_what_if_says_so_if_nothing_is_chosen():

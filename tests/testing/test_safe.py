@@ -64,7 +64,8 @@ def test_a_failure_says_its_explanation_and_the_command(folder: Path) -> None:
     (saved,) = folder.glob("*.json")
     assert Failure.load(saved).explain().rpartition("\ninspect ")[0] in text
     assert re.search(
-        rf"\n\ninspect    paxos-des show {re.escape(str(saved))} --step \d+\nreplay ", text
+        rf"\n\ninspect    paxos-des show {re.escape(str(saved))} --step \d+\n(inspect .*\n)?replay ",
+        text,
     )
     assert f"paxos-des replay {saved}" in text
     assert f"open {saved.with_suffix('.html')} in a browser" in text

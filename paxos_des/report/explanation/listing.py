@@ -114,7 +114,7 @@ class Listing:
             if other is not call:
                 note += (". Another copy is handled in ", other.number)
         if call.timer is not None:
-            note += (", as set in ", call.timer.set_in)
+            note += (f", {'the first ' if call.other_timers else ''}as set in ", call.timer.set_in)
         return note
 
     def _section(self, title: str, notes: Iterable[Note]) -> Iterator[Row]:

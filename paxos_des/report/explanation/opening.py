@@ -33,15 +33,16 @@ def node_text(run: Run, node: object, where: str) -> str:
     """Return the steps of a node, with all their effects."""
     name = known_node(run, node, where)
     story = story_of_all_steps(run, where)
-    return text_of_calls(story, story.origins.of_node[name]) or f"{name} has no step in this run.\n"
+    text = text_of_calls(story, story.origins.of_node[name], StepWriter(story, None))
+    return text or f"{name} has no step in this run.\n"
 
 
 def story_of_all_steps(run: Run, where: str) -> Story:
     return required(story_for_steps(run, range(WHOLE**2), detailed=()), where)
 
 
-def text_of_calls(story: Story, calls: list[HandlerCall]) -> str:
-    writer, moments = StepWriter(story, None), []
+def text_of_calls(story: Story, calls: list[HandlerCall], writer: StepWriter) -> str:
+    moments = []
     for call in calls:
         texts = writer.cause(call), *writer.effects(call)
         moments.append(Moment(call.at_us, story.row_of(call.event), texts, call))

@@ -6,21 +6,28 @@ such as a Raft entry, concerns the slots in which its value is learned or voted 
 Only the steps near the messages, writes and restarts that may concern the slot get snapshots.
 """
 
+from contextlib import suppress
+
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.node.runtime.logs import as_slot, describe_slot, log_and_index, slot_from_json
 from paxos_des.report.differences import Update
 from paxos_des.report.explanation.opening import required, story_of_all_steps, text_of_calls
 from paxos_des.report.explanation.slot_steps import SlotSteps
-from paxos_des.report.explanation.step_text import is_in_queue
+from paxos_des.report.explanation.step_text import StepWriter, is_in_queue
 from paxos_des.report.explanation.subject import Subject
-from paxos_des.report.explanation.watching import story_near
-from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, opened, parts_of
+from paxos_des.report.explanation.watching import add_details, story_near
+from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, opened, parts_of, stored_name
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import slot_order
 from paxos_des.report.story.story import Story
 from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry
+from paxos_des.sim.link_words import join_names
+from paxos_des.support.time_limit import TimeIsUp
+
+_WITH_LINES_MAX = 300
+"""The last steps that get line numbers. Each of their lines needs a snapshot of its node."""
 
 
 def slot_text(run: Run, given: object, where: str) -> str:
@@ -36,7 +43,10 @@ def slot_text(run: Run, given: object, where: str) -> str:
         hint = f"its slots lie between {ends}" if known[1:] else f"it has {ends or 'no slots'}"
         message = f"{where}: this run has no {describe_slot(slot)}; {hint}"
         raise InputError(message)
-    return text_of_calls(story, list(filter(finder.concerns, calls)))
+    listed = list(filter(finder.concerns, calls))
+    with suppress(TimeIsUp):  # a list without line numbers is better than none
+        add_details(run, listed[-_WITH_LINES_MAX:])
+    return text_of_calls(story, listed, _SlotWriter(story, finder))
 
 
 def _places_about(run: Run, slot: object) -> list[int]:
@@ -83,6 +93,22 @@ class _Finder:
         is_about = has_event or self.is_in(messages) or any(map(self._is_changed_by, updates))
         return is_about and not call.is_of_client
 
+    def losses(self, call: HandlerCall) -> list[Update]:
+        """Return the changes that remove one of the slot's values from where it was. A step that
+        learns or answers a value may take it off a list of pending work.
+        """
+        subject, losses = self._subject, []
+        stored = {stored_name(update.path[0]) for update in call.state_updates}
+        for update in call.state_updates:
+            removed = (subject.removed(update) & subject.tokens) - subject.decided_by(call)
+            is_copy = update.path[0] in stored or is_in_queue(call, update)
+            if removed and not is_copy and self._is_changed_by(update):
+                losses.append(update)
+        return losses
+
+    def replaces(self, update: Update) -> bool:
+        return bool(self._subject.gained(update))
+
     def _is_changed_by(self, update: Update) -> bool:
         """Prefer values to keys, because the indexes of a log may be offset from its slots."""
         if self._subject.gained(update) or self._subject.removed(update):
@@ -102,3 +128,24 @@ class _Finder:
         elif any(type(part) is int and part == self._index for part in parts):
             is_placed = is_placed and type(record) is ObjectCopy  # as in `{slot: vote}`
         return any(self.is_in(part, depth - 1, is_placed=is_placed) for part in parts)
+
+
+class _SlotWriter(StepWriter):
+    """Cites the line of each change, and marks the steps that drop or replace a value."""
+
+    def __init__(self, story: Story, finder: _Finder) -> None:
+        super().__init__(story, None)
+        self._finder = finder
+
+    def effects(self, call: HandlerCall) -> list[str]:
+        dropped, replaced = dict[str, None](), dict[str, None]()
+        for update in self._finder.losses(call):
+            (replaced if self._finder.replaces(update) else dropped)[update.attribute] = None
+        marks = [f"! drops a value of this slot from {join_names(dropped)}"] if dropped else []
+        if replaced:
+            marks.append(f"! replaces a value of this slot in {join_names(replaced)}")
+        return [*marks, *super().effects(call)]
+
+    def _line_of(self, call: HandlerCall, update: Update) -> str:
+        places = ", ".join(self._places(call, update.path))
+        return places and f"  ({places})"

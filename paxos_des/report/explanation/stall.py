@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from paxos_des.names import group_of
 from paxos_des.node.runtime.messages import Redirect, Refusal
 from paxos_des.report.differences import overlap
+from paxos_des.report.explanation.pending_requests import pending_requests
 from paxos_des.report.explanation.subject import Subject
 from paxos_des.report.explanation.watching import judged_us
 from paxos_des.report.steps.conditions import output_indexes
@@ -57,6 +58,7 @@ class Stall:
         if 0 < (deadline_us := story.run.scenario.liveness_deadline_us or 0) <= self.end_us:
             start_us = self.end_us - deadline_us  # other requests may still make progress
         self.middle_us = (start_us + self.end_us) / 2
+        self.pending = pending_requests(story, self.middle_us, self.end_us)
         waits = story.recorder.waits
         running = {wait.process.partition(".")[0] for wait in waits if not wait.has_ended}
         self.waits = [  # a task such as leading has merely moved to another node

@@ -15,7 +15,7 @@ from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
 from paxos_des.report.steps.store_gets import UnclaimedItem
 from paxos_des.report.story.slot_values import SlotValues
-from paxos_des.report.story.story import Story
+from paxos_des.report.story.story import Story, describe_timers
 from paxos_des.report.value_text import (
     DATA_MAX,
     WHOLE,
@@ -121,6 +121,8 @@ class StepWords:
             return f"{call.node} ← {name_for(call, call.sender)}  {message}"
         if call.kind in _CAUSES:
             return f"{call.node} {_CAUSES[call.kind]}"
+        if call.other_timers:
+            return f"{call.node} {describe_timers(call)} fire"
         return f"{call.node} {timer_words(call.kind.removeprefix('timer '))}"
 
     def losses(self, sent: SendEvent, node: NodeId) -> list[str]:

@@ -8,14 +8,17 @@ from paxos_des.names import NodeId, group_of, index_of
 from paxos_des.report.explanation.stall import REPEATS_MIN, Stall
 from paxos_des.report.explanation.step_words import StepWords
 from paxos_des.report.steps.waits import INBOX, ProcessWait
+from paxos_des.report.value_text import describe_name
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import SendEvent
 
 _ROWS_MAX, _MESSAGE_SIZE = 20, 140
+_SEPARATE_MAX = 3
+"""So many clients, or nodes that reached the same wait at different times, get their own rows."""
 
 
 def wait_rows(stall: Stall) -> list[Sequence[str]]:
-    """Return the headings, and a row for each group of waits that differ only in their times."""
+    """Return the headings, the rows of the servers' waits, and those of the waiting clients."""
     groups = defaultdict[tuple[object, ...], list[ProcessWait]](list)
     queuing = {call.node for call in stall.since if call.kept}
     for wait in (it for it in stall.waits if it.process != INBOX or it.node in queuing):
@@ -23,11 +26,41 @@ def wait_rows(stall: Stall) -> list[Sequence[str]]:
         kind = wait.timer_us == inf, is_soon, _is_looping(wait, stall), stall.harmed.get(wait.node)
         groups[group_of(wait.node), wait.process, wait.line, wait.awaits, kind].append(wait)
     ranked = sorted(groups.values(), key=lambda waits: _rank(waits, stall))
+    parts = [part for waits in ranked for part in _split_by_time(waits, stall)]
+    ranked = parts if len(parts) <= _ROWS_MAX else ranked
     rows = [_row(waits, stall) for waits in ranked[:_ROWS_MAX]]
     if ranked[_ROWS_MAX:]:
         rows.append((f"… {len(ranked) - _ROWS_MAX:,} more", "", "", "", "", ""))
     title = f"At {format_duration(stall.end_us)}"
-    return rows and [(title, "process", "line", "since", "timer", "waits for"), *rows]
+    headings = title, "process", "line", "since", "timer", "waits for"
+    return rows and [headings, *rows, *_client_rows(stall)]
+
+
+def _client_rows(stall: Stall) -> Iterator[Sequence[str]]:
+    entries = [request.entry for request in stall.pending.values()]
+    own = entries if len(entries) <= _SEPARATE_MAX else entries[:1]
+    for entry in own:
+        since, request = format_duration(entry["time_us"]), describe_name(entry["command"])
+        yield entry["node"], "", "", since, "", f"a reply to {request}"
+    if others := entries[len(own) :]:
+        since = _span([entry["time_us"] for entry in others])
+        yield _names([entry["node"] for entry in others]), "", "", since, "", "replies"
+
+
+def _split_by_time(waits: list[ProcessWait], stall: Stall) -> list[list[ProcessWait]]:
+    """Split a few nodes that wait alike by the time since which they do."""
+    is_few = len(waits) == len({wait.node for wait in waits}) <= _SEPARATE_MAX
+    if not is_few or _is_looping(waits[0], stall):
+        return [waits]
+    parts = defaultdict[int | None, list[ProcessWait]](list)
+    for wait in waits:
+        parts[wait.arrivals[-1].at_us if wait.arrivals else None].append(wait)
+    return list(parts.values())
+
+
+def _span(times_us: Sequence[int]) -> str:
+    """Return the earliest and the latest of some times, or the time that all of them are."""
+    return " to ".join(map(format_duration, sorted({min(times_us), max(times_us)})))
 
 
 def _rank(waits: list[ProcessWait], stall: Stall) -> tuple[int, ...]:
@@ -46,11 +79,11 @@ def _is_looping(wait: ProcessWait, stall: Stall) -> bool:
 def _row(waits: list[ProcessWait], stall: Stall) -> Sequence[str]:
     first, nodes = waits[0], [wait.node for wait in waits]
     times_us = [wait.arrivals[-1].at_us for wait in waits if wait.arrivals]
-    since = format_duration(min(times_us)) if times_us else ""
+    since = _span(times_us) if times_us else ""
     since = "(keeps running)" if _is_looping(first, stall) else since
     timer = "none" if first.steps else ""
     if first.timer_us < inf:
-        timer = f"in {format_duration(int(min(it.timer_us for it in waits)) - stall.end_us)}"
+        timer = f"in {_span([int(wait.timer_us) - stall.end_us for wait in waits])}"
     count = f" ({len(nodes):,} in all)" if len(nodes) > len(set(nodes)) else ""
     state = stall.harmed.get(first.node, "crash")
     names = _names(nodes) if state == "crash" else f"{_names(nodes)} ({state})"

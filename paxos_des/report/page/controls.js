@@ -26,16 +26,23 @@ function stepBy(by) {
   go({ event, unfolded: isExtra ? [...view.unfolded, [view.event, view.event]] : view.unfolded }, "replaceState");
 }
 
+/** Change the view, and keep the buttons under the pointer for the next click. */
+function inPlace(change) {
+  const topOfButtons = () => byId("controls").getBoundingClientRect().top;
+  const before = topOfButtons();
+  change();
+  scrollBy(0, topOfButtons() - before);
+}
+
 /** Take a step and schedule the next one, which any change of the view cancels. */
-function play() {
+function play(perform) {
   const isAtEnd = () => view.event === events.at(-1);
-  if (isAtEnd()) go({ event: 0 });
-  else stepBy(1);
-  playTimer = setTimeout(isAtEnd() ? stopPlaying : play, PLAY_MS);
+  perform(() => (isAtEnd() ? go({ event: 0 }) : stepBy(1)));
+  playTimer = setTimeout(isAtEnd() ? stopPlaying : play, PLAY_MS, perform);
   byId("play").textContent = "Stop";
 }
 
-const playOrStop = () => (playTimer === null ? play() : stopPlaying());
+const playOrStop = (perform = (change) => change()) => (playTimer === null ? play(perform) : stopPlaying());
 
 const KEYS = {
   ArrowRight: () => stepBy(1), ArrowDown: () => stepBy(1), ArrowLeft: () => stepBy(-1), ArrowUp: () => stepBy(-1),
@@ -68,11 +75,11 @@ function connectDropdown(select, change) {
 }
 
 function connectControls() {
-  byId("first").onclick = KEYS.Home;
-  byId("back").onclick = KEYS.ArrowLeft;
-  byId("next").onclick = KEYS.ArrowRight;
+  byId("first").onclick = () => inPlace(KEYS.Home);
+  byId("back").onclick = () => inPlace(KEYS.ArrowLeft);
+  byId("next").onclick = () => inPlace(KEYS.ArrowRight);
   byId("close").onclick = KEYS.Escape;
-  byId("play").onclick = playOrStop;
+  byId("play").onclick = () => playOrStop(inPlace);
   byId("first-broken").onclick = () => go({ event: run.first[0], slot: run.focus });
   byId("original").onclick = () => go(departure.view);
   document.onclick = ({ detail: clicks }) => { // or the space bar would press the button again
@@ -97,7 +104,7 @@ function start(data) {
   if (!page.runs[0].summary) document.querySelector("main").before(byId("whole"));
   byId("no-what-if").textContent = page.note;
   const hasCode = page.steps.rows.length > 0; // a recorded run has no steps
-  byId("sharing").hidden = document.querySelector("#top-of-steps small").hidden = !hasCode;
+  byId("sharing").hidden = byId("hint").hidden = !hasCode;
   byId("signs").textContent =
     Object.entries(page.signs).filter(([sign]) => isLetter(sign)).map((one) => one.join(" ")).join(" · ");
   document.body.classList.toggle("without-slots", page.runs[0].focus === null);

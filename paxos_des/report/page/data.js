@@ -45,7 +45,7 @@ function lastUpTo(numbers, limit) {
 
 const sorted = (rows) => [...new Set(rows)].sort((a, b) => a - b);
 const timeOf = (row) => run.time[row] ?? 0;
-const tableOf = (slot) => run.tables[slot ?? ""] ?? { rounds: [], columns: [], cells: [], chosen: [] };
+const tableOf = (slot, one = run) => one.tables[slot ?? ""] ?? { rounds: [], columns: [], cells: [], chosen: [] };
 
 /** Return the events of a slot, with the elections of its rounds. */
 function eventsOfSlot(slot) {

@@ -7,6 +7,7 @@ function drawHeader() {
   byId("cause").hidden = run.first === null;
   if (run.first !== null) byId("first-broken").replaceChildren(...words(run.first[1]));
   byId("alternative").hidden = !view.run;
+  byId("hint").textContent = view.run ? "Only the original run shows code." : "Click one to see its code.";
   for (const id of ["repeat", "diagnosis", "waits", "no-what-if"]) byId(id)?.toggleAttribute("hidden", view.run > 0);
 }
 

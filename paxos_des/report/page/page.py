@@ -36,13 +36,14 @@ from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
+from paxos_des.report.explanation.stall import Stall
 from paxos_des.report.explanation.step_list import listed_steps
 from paxos_des.report.explanation.wait_table import used_columns
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
 from paxos_des.report.page.size_limit import check_report_size, warn_if_slow
-from paxos_des.report.page.what_if import Alternative, alternatives_of, outcome, restored_row
+from paxos_des.report.page.what_if import Alternative, alternatives_of, difference_of, outcome
 from paxos_des.report.picture import Picture, picture_of, title_of
 from paxos_des.report.story.reader import Step, round_order, slot_order
 from paxos_des.report.story.story import START_ROW, Story
@@ -238,6 +239,8 @@ class _Encoder:
             runs[0]["summary"] = self._summary(told, story)
             if told.waits and told.found and told.found.progress:
                 runs[0]["start"] = story.first_row_of(told.found.progress)
+            if told.found and told.found.stall:
+                runs[0]["lastSteps"] = self._last_steps(story, told.found.stall)
             if story.led:
                 rows_of_steps = (moment.row for moment in told.moments if moment.call)
                 runs[0]["led"] = deltas(sorted({*story.led, *rows_of_steps}))
@@ -262,18 +265,17 @@ class _Encoder:
         }
 
     def _alternative(self, alternative: Alternative, original: Story) -> dict[str, Any]:
-        story, row = alternative.story, restored_row(alternative, original)
+        story, note = alternative.story, difference_of(alternative.story, original)
         steps, violation = listed_steps(story), original.run.first_violation
-        if row >= 0:
-            note = Step(row, "event", ("Here, this run differs from the original one",))
+        if note is not None:
             insort_left(steps, note, key=lambda step: step.row)
         run = self._run(story, steps) | {"without": alternative.without}
-        if row < 0:
+        if note is None:
             return run | {"head": self.text(("This changes nothing.",))}
         if violation and not (story.run.first_violation or story.run.gap or story.run._doubt):
             head = f"{violation.check} holds here", *outcome(story, original), "."
             run["head"] = self.text(head)
-        return run | {"start": row}
+        return run | {"start": note.row}
 
     def _run(self, story: Story, steps: list[Step]) -> dict[str, Any]:
         rows, violation = story.rows, story.run.first_violation
@@ -306,6 +308,15 @@ class _Encoder:
             "tables": {_slot_name(slot) or "": self._table(story, slot) for slot in story.tables},
             "states": self._states(story),
         }
+
+    def _last_steps(self, story: Story, stall: Stall) -> dict[int, int]:
+        """Return, by the text of a node's wait, the step that it opens: the last one of that node
+        or, for a client, the last one with its request.
+        """
+        lasts = {call.node: call for call in story.recorder.calls if call.at_us <= stall.end_us}
+        lasts |= {node: it.last_step for node, it in stall.pending.items() if it.last_step}
+        waits = (step for step in story.steps if step.node in lasts)
+        return {self.text(step.text): lasts[step.node].number for step in waits}
 
     def _step(self, step: Step) -> list[Any]:
         text, slot = self.text(step.text), _slot_name(step.slot)

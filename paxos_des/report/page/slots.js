@@ -63,6 +63,9 @@ function drawTable() {
   });
   let last = 0;
   const learned = rounds.map(() => []); // by index, the values of one's own protocol
+  const original = tableOf(null, page.runs[0]);
+  const originals = new Map(original.rounds.map((index) => [index, []])); // they keep their colours
+  for (const cell of isOfSlot ? [] : original.cells) originals.get(original.rounds[cell[1]]).push(cell[4]);
   for (const [at, round, node, kind, value] of cells) {
     if (at > view.event) break;
     last = Math.max(last, round);
@@ -75,7 +78,8 @@ function drawTable() {
     }
     if (!isOfSlot) {
       if (!learned[round].includes(value)) learned[round].push(value);
-      content.className = `value v${learned[round].indexOf(value) % VALUE_COLOURS}`;
+      const known = new Set([...originals.get(rounds[round]) ?? [], ...learned[round]]);
+      content.className = `value v${[...known].indexOf(value) % VALUE_COLOURS}`;
     }
     if (kind === "lost" || kind === "unsynced") content.classList.add(kind);
     if (at === view.event) content.classList.add("new");

@@ -19,9 +19,11 @@ function eventItem([row, kind, text], number) {
 
 function listItem(item, place) {
   const [row, kind, text, , alternative] = item;
-  const number = ["fault", "override"].includes(kind) ? 0 : numberOf(item) ?? stepOf(row);
+  const lastStep = run.lastSteps?.[text]; // a wait has no event of its own
+  const number = ["fault", "override"].includes(kind) ? 0 : lastStep ?? numberOf(item) ?? stepOf(row);
   const made = text === null ? summaryItem(item) : eventItem(item, number);
-  made.querySelector(".step").onclick = () => go({ event: row, item: place, step: number || view.step });
+  const target = lastStep ? { event: undefined } : { event: row, item: place };
+  made.querySelector(".step").onclick = () => go({ ...target, step: number || view.step });
   if (alternative !== null) {
     const link = element("button", "link", "what if not?");
     link.id = `without-${alternative}`;

@@ -20,15 +20,19 @@ function shape(name, attributes, text) {
   return made;
 }
 
+const valuesOf = (cells) => [...new Set(cells.map((cell) => cell[4]))].filter((value) => value !== null);
+
 /** Return the values that get colours: those of the slot; for one's own protocol, those of an index
- * about which the nodes disagree. */
+ * about which the nodes disagree. The original run comes first, so a "what if not?" keeps them. */
 function colouredValues() {
-  const { rounds, cells } = tableOf(view.slot);
-  const valuesOf = (some) => [...new Set(some.map((cell) => cell[4]))].filter((value) => value !== null);
-  if (view.slot !== null) return valuesOf(cells);
-  const byIndex = rounds.map(() => []);
-  for (const cell of cells) byIndex[cell[1]].push(cell);
-  return byIndex.map(valuesOf).find((values) => values.length > 1) || [];
+  const valuesIn = (one) => {
+    const { rounds, cells } = tableOf(view.slot, one);
+    if (view.slot !== null) return valuesOf(cells);
+    const byIndex = rounds.map(() => []);
+    for (const cell of cells) byIndex[cell[1]].push(cell);
+    return byIndex.map(valuesOf).find((values) => values.length > 1) || [];
+  };
+  return [...new Set([page.runs[0], run].flatMap(valuesIn))];
 }
 
 /** Return the colour of a value: values are told apart within the slot that is shown. */

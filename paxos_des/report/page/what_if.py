@@ -1,7 +1,7 @@
 """The "what if not?" of a page: the same run without one override, or one fault of its scenario."""
 
+from collections import Counter
 from contextlib import suppress
-from itertools import chain
 from typing import NamedTuple
 
 from paxos_des.cluster.check_selection import deadline_checks
@@ -74,40 +74,33 @@ def _alternative(run: Run, story: Story, item: Step, number: int) -> Alternative
     return Alternative(item, (*story.words.overrides, *story.words.faults)[number], other)
 
 
-def restored_row(alternative: Alternative, original: Story) -> int:
-    """Return the row of the message or timer that the missing override or fault had affected, or
-    else the next row of its node. Return -1 if the runs do not differ.
+def difference_of(story: Story, original: Story) -> Step | None:
+    """Return a note on the first event of an alternative that the original run lacks. If it only
+    lacks events itself, the note is where the first one is missing. Return None if the runs agree.
     """
-    old, new = _without_nemesis(original), _without_nemesis(alternative.story)
-    place = first_difference(list(old.values()), list(new.values()))
+    old, new = _without_nemesis(original), _without_nemesis(story)
+    old_rows, numbers = list(old.values()), list(new)
+    place = first_difference(old_rows, list(new.values()))
     if place < 0 or not (old and new):
-        return -1
-    item, later = alternative.item, list(new)[place:]
-    if item.override in original.delayed:  # in the original run, it may never arrive
-        message = original.delayed[item.override]
-        arrivals = (row for row, it in new.items() if _arrival(it) == message)
-        return next(arrivals, later[0])
-    if item.kind == "override" and item.at_us is not None:  # a timer that had never fired
-        return later[0]
-    affected = original.rows[item.row]
-    if affected.mark == "!" or item.at_us is not None:  # a fault shows in what it hits first
-        affected = list(old.values())[place]
-    node, subject = affected.entries[0]["node"], _subject(affected)
-    of_node = [row for row in later if new[row].entries[0]["node"] == node]
-    same = (row for row in of_node if _subject(new[row]) == subject)
-    return next(chain(same, of_node, later))
+        return None
+    # A lost message splits the effects of a step into several rows, so entries are compared.
+    known = Counter(_content(entry) for row in old_rows[place:] for entry in row.entries)
+    for number in numbers[place:]:
+        for content in map(_content, new[number].entries):
+            known[content] -= 1
+            if known[content] < 0:
+                return Step(number, "event", ("Here, this run differs from the original one",))
+    text = "From here on, this run differs from the original one only by missing events"
+    return Step(numbers[place], "event", (text,))
 
 
 def _without_nemesis(story: Story) -> dict[int, TimelineEvent]:
     return {at: row for at, row in enumerate(story.rows) if row.entries[0]["event"] != "nemesis"}
 
 
-def _arrival(row: TimelineEvent) -> tuple[int | None, str]:
-    return row.entries[0].get("message_id"), row.entries[0]["node"]
-
-
-def _subject(row: TimelineEvent) -> list[object]:
-    return [row.entries[0].get(key) for key in ("peer", "sent_us", "message", "timer", "item")]
+def _content(entry: Entry) -> str:
+    """Return what an entry says, without the positions that any earlier difference shifts."""
+    return repr([item for item in entry.items() if item[0] not in ("index", "message_id")])
 
 
 def outcome(story: Story, failing: Story) -> Text:

@@ -323,7 +323,8 @@ def test_the_step_that_logged_a_wrong_value_is_shown_with_its_change_of_role(own
 
 
 def test_the_conditions_of_an_earlier_iteration_are_not_shown(own_log):
-    assert "`self.commit < len(self.log)` is true: self.commit = 1" in own_log
+    outcomes = "is true twice and false once; true in turn 2"
+    assert f"`self.commit < len(self.log)` {outcomes}: self.commit = 1" in own_log
     assert "value == 'same'" not in own_log
 
 

@@ -1,6 +1,8 @@
 """`show --slot` and `explain(slot=…)` list the steps of one slot, and no others."""
 
+import inspect
 import re
+import shlex
 from typing import ClassVar, NamedTuple
 
 import pytest
@@ -8,6 +10,7 @@ from shell import assert_refuses, in_process
 
 from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.report.explanation import slot_listing, watching
+from paxos_des.report.explanation.explain import explanation_of
 
 pytestmark = pytest.mark.smoke
 BUG = "ignores-accepted-values"
@@ -125,3 +128,56 @@ def test_a_long_run_is_watched_only_near_the_slot_and_lists_the_same_steps(monke
     assert run.explain(slot=2) == whole
     every, near = (sum(call.is_watched for call in one.recorder.calls) for one in stories)
     assert 0 < near < every / 2
+
+
+class Overwrites(Node):
+    def run(self):
+        self.log, self.pending = ["x"], ["x"]
+        yield self.sleep(0.01)
+        self.learned((LOGS[0], 0) if LOGS else 0, self.pending.pop())
+        yield self.sleep(0.01)
+        self.log[0] = "y"
+        yield self.sleep(0.01)
+        self.log.clear()
+        yield self.sleep(0.01)
+        self.learned((LOGS[0], 0) if LOGS else 0, "y")
+
+
+LOGS = []
+
+
+def overwrites():
+    keys = {"nodes": 1, "requests": 0, "horizon": "1s", "stop_when": "horizon"}
+    return simulate(Scenario(protocol=Overwrites, **keys), schedule=())
+
+
+def test_steps_have_line_numbers_and_are_marked_if_they_drop_or_replace_a_value():
+    steps = re.split(r"(?m)^#", overwrites().explain(slot=0))[2:]
+    first = Overwrites.run.__code__.co_firstlineno
+
+    marks = [re.findall(r"! (\w+) .* (\w+)\n", step) for step in steps]
+    lines = [{int(at) - first for at in re.findall(r"\.py:(\d+)", step)} for step in steps]
+    assert marks == [[], [("replaces", "log")], [("drops", "log")], []]
+    assert lines == [{3}, {5}, {7}, {9}]
+
+
+@pytest.mark.parametrize(("logs", "words"), [([], ["0"]), (["a"], ["a,0"]), (["a,b"], [])])
+def test_a_summary_names_its_slot_if_the_option_can_express_it(logs, words, monkeypatch):
+    monkeypatch.setitem(globals(), "LOGS", logs)
+    text = explanation_of(overwrites()).with_next_step(lambda *options: " ".join(options))
+
+    assert re.findall(r"(?m)^inspect +--slot (.*)", text) == words
+
+
+def test_a_failing_run_prints_its_summary_and_commands_that_work(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    source = f"from paxos_des import Node\nLOGS = []\n{inspect.getsource(Overwrites)}"
+    (tmp_path / "mine.py").write_text(source, encoding="utf-8")
+    options = "mine.py", "--default-schedule", "--set", "requests=0", "--set", "stop_when=horizon"
+
+    code, printed, _ = in_process("run", *options)
+
+    assert code == 1
+    assert set(in_process("show", *options)[1].splitlines()) <= set(printed.splitlines())
+    commands = re.findall(r"(?m)^inspect +paxos-des (.*)", printed)
+    assert [in_process(*shlex.split(command))[0] for command in commands] == [0, 0]

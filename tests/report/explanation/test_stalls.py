@@ -127,7 +127,7 @@ EVENTS = {
 def test_the_table_describes_each_kind_of_event(name, snapshot):
     told = explanation_of(run_of(waiting_for(EVENTS[name])))
 
-    rows = [(row[1], *row[3:5], re.sub(r"py:\d+", "py:N", row[5])) for row in told.waits[1:]]
+    rows = [(row[1], *row[3:5], re.sub(r"py:\d+", "py:N", row[5])) for row in told.waits[1:-1]]
     assert rows == snapshot
 
 
@@ -155,6 +155,7 @@ def test_a_handler_shows_its_timers_and_a_distant_one_has_its_own_row():
     assert [(row[0], row[4], row[5]) for row in told.waits[1:]] == [
         ("node-0", "in 3,600 s", "timer retry"),
         ("node-1, 2", "in 50 ms", "timer retry"),
+        ("client-0", "", "a reply to client-0 #0 put x 0"),
     ]
 
 
@@ -264,7 +265,7 @@ class StartsOver(Node):
 def test_the_timeouts_of_interrupted_processes_are_neither_waits_nor_loops():
     told = explanation_of(run_of(StartsOver))
 
-    assert [row[1] for row in told.waits[1:]] == ["attempt", "restart"]  # idle loops come last
+    assert [row[1] for row in told.waits[1:-1]] == ["attempt", "restart"]  # idle loops follow
     assert [call.kind for call in told.found.repeated] == ["timer restart (timeout)"]
 
 

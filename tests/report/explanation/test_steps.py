@@ -110,17 +110,20 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     (file,) = tmp_path.glob("*.json")
     failure = Failure.load(file)
     run, explained = failure.replay(), failure.explain()
-    text, _, last_line = explained.rstrip().rpartition("\n")  # that is a call or a command
+    text, _, last_lines = explained.partition("\ninspect ")  # these have calls or commands
     shown = json.loads(in_process("show", str(file), "--json")[1])
 
     assert explained == run.explain()
     assert in_process("show", str(file))[1] == shown["text"]
     assert shown["text"].startswith(text)
     assert shown["text"].partition("\nreplay ")[0] in found
-    assert re.search(r"\n\ninspect .*\nreplay .*\nreport .*\n$", shown["text"])
+    assert re.search(r"\n\n(inspect .*\n){2}replay .*\nreport .*\n$", shown["text"])
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
-    assert last_line == f"inspect    explain(step={shown['why'][-1]['step']})"
+    assert re.findall(r"explain\((.*)\)", last_lines) == [
+        f"step={shown['why'][-1]['step']}",
+        "slot=0",
+    ]
     listed = [item for item in data_of(page_of(run))["runs"][0]["summary"] if item[2] is None]
     assert len(listed) == len(shown["why"] + shown["faults"])
     for check, given in ((assert_safe, run), (assert_fixed, file)):

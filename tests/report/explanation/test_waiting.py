@@ -49,10 +49,10 @@ def test_it_says_who_waits_where_since_when_and_what_is_kept(seed):
     told = assert_explained(run_of(Stuck, seed, request_timeout="50ms", delay="uniform 1ms 4ms"))
 
     line = Stuck.collect.__code__.co_firstlineno + 2
-    since = format_duration(min(SINCE.values()))
-    row = "node-0 to 2", "serve.collect", f"test_waiting.py:{line}", since, "none", "Ack"
-    assert told.waits[1] == row
-    assert told.waits[2][1::4] == ("(inbox)", "(holds unreceived Request)")
+    place = "serve.collect", f"test_waiting.py:{line}"
+    rows = [(node, *place, format_duration(SINCE[node]), "none", "Ack") for node in sorted(SINCE)]
+    assert told.waits[1:4] == rows
+    assert told.waits[4][1::4] == ("(inbox)", "(holds unreceived Request)")
     assert "queues it in the inbox\n" in str(told)
 
 
@@ -60,14 +60,14 @@ def test_a_wait_is_named_if_its_request_comes_long_after_the_start():
     faults = [{"at": "3s", "request": "client-0"}]
     run = run_of(Stuck, requests=0, request_timeout="50ms", faults=faults, horizon="5s")
 
-    assert ("node-0 to 2", "Ack") in awaited(run)
+    assert [node for node, text in awaited(run) if text == "Ack"] == ["node-0", "node-1", "node-2"]
 
 
 def test_a_node_that_is_down_waits_for_nothing():
     faults = [{"at": "400ms", "crash": "node-1"}]
     waits = awaited(run_of(Stuck, request_timeout="50ms", faults=faults, disks="on"))
 
-    assert ("node-0, 2", "Ack") in waits
+    assert [node for node, text in waits if text == "Ack"] == ["node-0", "node-2"]
     assert [text for nodes, text in waits if "1" in nodes] == ["(down)"]
 
 
@@ -191,9 +191,9 @@ class StuckInTurn(Node):
 
 
 def test_all_nodes_that_are_stuck_on_one_line_are_named():
-    (row,) = assert_explained(run_of(StuckInTurn, request_timeout="50ms")).waits[1:]
+    rows = assert_explained(run_of(StuckInTurn, request_timeout="50ms")).waits[1:-1]
 
-    assert row[::3] == ("node-0 to 2", "10 ms")
+    assert [row[0] for row in rows] == ["node-0", "node-1", "node-2"]
 
 
 class NeedsBoth(Node):
@@ -229,6 +229,6 @@ class AlsoWaitsForTime(NeedsBoth):
 
 
 def test_a_timeout_that_cannot_end_a_wait_is_not_said_to_be_missing():
-    ((_, text),) = awaited(run_of(AlsoWaitsForTime, nodes=1, request_timeout="2s"))
+    (_, text), _ = awaited(run_of(AlsoWaitsForTime, nodes=1, request_timeout="2s"))
 
     assert text.startswith("Ack (a timeout is joined with & ")

@@ -1,0 +1,42 @@
+"""Finds the requests for which clients wait during a stall."""
+
+from typing import NamedTuple
+
+from paxos_des.names import NodeId
+from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.story.story import Story
+from paxos_des.report.wording import Entry
+
+
+class PendingRequest(NamedTuple):
+    """An `invoke` entry without a response, and the last step in which a server got its request.
+    If none did, that is the step in which the client made it.
+    """
+
+    entry: Entry
+    last_step: HandlerCall | None
+
+
+def pending_requests(story: Story, before_us: float, end_us: int) -> dict[NodeId, PendingRequest]:
+    """Return one request of each client that is pending at `end_us`: first the one that the
+    violation names, and then the oldest ones, if they were made by `before_us`.
+    """
+    named, others = [], []
+    for exchange in story.overview.exchanges:
+        entry, end = exchange.request, exchange.answer
+        if end is None and exchange.given_up is not None:
+            end = story.entries[exchange.given_up]
+        if end is not None and end["time_us"] <= end_us:
+            continue
+        if entry["index"] in story.evidence:
+            named.append(entry)
+        elif entry["time_us"] <= before_us:
+            others.append(entry)
+    pending: dict[NodeId, PendingRequest] = {}
+    for entry in (*named, *others):
+        if entry["node"] not in pending:
+            arrivals = story.origins.arrivals(*entry["command"][:2])
+            steps = [call for call in arrivals if call.at_us <= end_us]
+            last = steps[-1] if steps else story.recorder.owner(entry["index"])
+            pending[entry["node"]] = PendingRequest(entry, last)
+    return pending
