@@ -18,7 +18,7 @@ from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from io import StringIO
 from pathlib import Path
-from typing import TYPE_CHECKING, TextIO
+from typing import TYPE_CHECKING, Any, TextIO
 
 import msgspec
 
@@ -245,10 +245,15 @@ def print_violations(violations: Iterable[Violation]) -> None:
         print_text("", str(one))
         for entry in one.entries:
             if entry["event"] == "error":  # the message has all of it but the outer calls
-                print_text(*(f"  {call}" for call in _some_calls(entry.get("traceback", ()))))
+                print_text(*traceback_lines(entry))
                 continue
             text = msgspec.json.encode(entry).decode()
             print_text(f"  {text[:_EVENT_MAX]}{'…' * (len(text) > _EVENT_MAX)}")
+
+
+def traceback_lines(entry: Mapping[str, Any]) -> list[str]:
+    """Return the calls that led to the exception of a trace entry, if it has one."""
+    return [f"  {call}" for call in _some_calls(entry.get("traceback", ()))]
 
 
 def _some_calls(calls: Sequence[str]) -> Sequence[str]:
