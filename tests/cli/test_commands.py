@@ -62,7 +62,7 @@ def test_a_violation_exits_with_1_and_shows_what_proves_it(tmp_path: Path) -> No
 
     assert code == 1
     assert "is violated at" in printed
-    assert '"event":"durable"' in printed
+    assert "\ninspect " in printed
     # The trace is judged without the protocol that made it.
     code, printed, _ = in_process("check", str(trace), "--json")
     assert (code, json.loads(printed)["verdict"]) == (1, "violated")

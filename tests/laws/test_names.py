@@ -73,7 +73,7 @@ def results(use, ways):
 
 def without_command(summary):
     """The last line says how to open a step, by the name that was used."""
-    return summary.splitlines()[:-1]
+    return summary.partition("\ninspect ")[0].splitlines()
 
 
 @pytest.mark.sampled(every=5)

@@ -62,11 +62,9 @@ def test_a_failure_says_its_explanation_and_the_command(folder: Path) -> None:
 
     assert text.startswith("agreement is violated at ")
     (saved,) = folder.glob("*.json")
-    assert Failure.load(saved).explain().rpartition("\ninspect ")[0] in text
-    assert re.search(
-        rf"\n\ninspect    paxos-des show {re.escape(str(saved))} --step \d+\n(inspect .*\n)?replay ",
-        text,
-    )
+    assert Failure.load(saved).explain().partition("\ninspect ")[0] in text
+    show = rf"inspect    paxos-des show {re.escape(str(saved))}"
+    assert re.search(rf"\n\n{show} --step \d+\n{show} --slot 0\nreplay ", text)
     assert f"paxos-des replay {saved}" in text
     assert f"open {saved.with_suffix('.html')} in a browser" in text
     assert saved.with_suffix(".html").is_file()
