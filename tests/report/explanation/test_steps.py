@@ -120,7 +120,7 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     assert re.search(r"\n\n(inspect .*\n){2}replay .*\nreport .*\n$", shown["text"])
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
-    assert re.findall(r"explain\((.*)\)", last_lines) == [
+    assert re.findall(r"explain\((.*?)\)", last_lines) == [
         f"step={shown['why'][-1]['step']}",
         "slot=0",
     ]
