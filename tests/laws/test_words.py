@@ -180,6 +180,7 @@ def test_a_reply_that_may_be_a_refusal_leaves_the_availability_unknown(code, nam
     assert swept(getattr(code, name), ignore="nothing-learned") == ("unknown", -1)
 
 
+@misleading
 def test_a_write_that_is_shed_with_a_reply_is_lost(code):
     assert swept(code.Sheds) == ("violated", -1)
 

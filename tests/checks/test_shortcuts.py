@@ -1,0 +1,143 @@
+"""A request may skip the log for a reason that runs without faults show, and for no other."""
+
+import pytest
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.search import fuzz
+
+pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
+CRASH = [{"at": "105ms", "crash": "node-0", "duration": "5ms"}]
+
+
+class Server(Node):
+    """Logs each request after 10 ms, unless `shortcut` has an answer. If it `is_hasty`, it replies
+    at once, so a crash loses the write.
+    """
+
+    params = {"is_hasty": False}  # noqa: RUF012
+
+    def on_start(self):
+        self.log, self.waiting = self.storage.log("log"), []
+        self.is_hasty = self.params["is_hasty"]
+
+    def on_request(self, request):
+        if request in list(self.log):
+            self.reply(request, ("done", len(self.log)))
+        elif answer := self.shortcut(request):
+            self.reply(request, answer)
+        else:
+            self.waiting.append(request)
+            self.set_timer(request, 0.01)
+            if self.is_hasty:
+                self.reply(request, ("queued", len(self.log)))
+
+    def on_timer(self, request):
+        self.waiting.remove(request)
+        self.log.append(request)
+        self.learned(len(self.log) - 1, self.entry(request))
+        self.on_request(request)
+
+    def shortcut(self, _request):
+        return None
+
+    def entry(self, request):
+        return request
+
+
+class ShortLease(Server):
+    """No client is turned away if requests come a second apart, or from one client."""
+
+    operations = ("take a", "take b")
+    holder, until = None, 0
+
+    def shortcut(self, request):
+        if self.now < self.until and self.holder != request.client:
+            return "busy"
+        self.holder, self.until = request.client, self.now + 0.03
+        return None
+
+
+class Conflicts(Server):
+    @staticmethod
+    def operations(random, client, number):
+        return "update", random.choice("abcd"), f"{client}/{number}"
+
+    def shortcut(self, request):
+        return any(one.operation[1] == request.operation[1] for one in self.waiting) and "abort"
+
+
+class ShedsLoad(Conflicts):
+    def shortcut(self, _request):
+        return bool(self.waiting) and "abort"
+
+
+class LogsOperations(Server):
+    operations = (("deposit", 5), ("deposit", 10), ("balance",))
+
+    def shortcut(self, request):
+        return request.operation == ("balance",) and f"{len(self.log)} deposits"
+
+    def entry(self, request):
+        return {"term": 1, "operation": request.operation}
+
+
+class LogsPairs(Server):
+    @staticmethod
+    def operations(_random, client, number):
+        return "set", f"{client}/{number}", number  # no key is written twice
+
+    def entry(self, request):
+        return request.operation[1:]
+
+
+class HasNamedLog(Server):
+    def learned(self, slot, value):
+        super().learned(("only", slot), value)
+
+
+class WithModel(Server):
+    @staticmethod
+    def model(state, _operation, _result):
+        yield state
+
+
+def scenario(protocol, **keys):
+    load = {"nodes": 1, "clients": 3, "requests": 60, "max_in_flight": 1, "think_max": "20ms"}
+    return Scenario(protocol=protocol, delay="1ms", disks="on", **load | keys)
+
+
+PROTOCOLS = [ShortLease, Conflicts, LogsOperations, LogsPairs, HasNamedLog, WithModel]
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_correct_shortcut_passes_without_a_warning(protocol):
+    run = simulate(scenario(protocol, faults=CRASH))
+
+    assert run.verdicts["lost-write"] == run.verdict == "ok"
+    assert "unchecked-write" not in [one.kind for one in run.diagnostics]
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_an_early_acknowledgement_does_not_pass(protocol):
+    hasty = scenario(protocol, faults=CRASH, params={"is_hasty": True})
+
+    verdicts = {simulate(hasty, seed=seed).verdicts["lost-write"] for seed in range(4)}
+
+    assert verdicts & {"violated", "unknown"}
+
+
+def test_a_reply_that_any_concurrent_request_causes_is_no_conflict():
+    assert "self.refuse" in simulate(scenario(ShedsLoad)).lost_write
+
+
+class RarelyRewrites(Server):
+    def entry(self, request):
+        return b"opaque" if self.random.random() < 0.04 else request
+
+
+@pytest.mark.usefixtures("no_fresh_process")
+def test_a_search_is_unknown_if_a_few_runs_may_have_lost_a_write():
+    report = fuzz(scenario(RarelyRewrites, clients=1, requests=6), 12, strategy="random-delays")
+
+    assert 0 < report.unknown < report.schedules / 2
+    assert report.verdict == "unknown"
