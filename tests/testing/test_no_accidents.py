@@ -87,6 +87,19 @@ def test_a_working_protocol_does_not_hide_another(other):
         check(Works, other)
 
 
+def test_a_mark_is_left_to_the_end_of_the_test():
+    class Marks(Works):
+        must_reach = ("asked",)
+
+        def on_request(self, request):
+            self.reached("asked")
+            super().on_request(request)
+
+    check(Marks)
+    with pytest.raises(NotSimulatedError, match="unreached-mark"):
+        check(Marks, type("Unmarked", (Works,), {"must_reach": ("asked",)}))
+
+
 def test_two_working_protocols_pass():
     check(Works, type("AlsoWorks", (Works,), {}), assertion=assert_histories_agree)
 
