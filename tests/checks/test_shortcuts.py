@@ -1,6 +1,9 @@
 """A request may skip the log for a reason that runs without faults show, and for no other."""
 
+import json
+
 import pytest
+from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import fuzz
@@ -128,6 +131,32 @@ def test_an_early_acknowledgement_does_not_pass(protocol):
 
 def test_a_reply_that_any_concurrent_request_causes_is_no_conflict():
     assert "self.refuse" in simulate(scenario(ShedsLoad)).lost_write
+
+
+class RejectsOddValues(Server):
+    @staticmethod
+    def operations(_random, _client, number):
+        return "put", "x", number
+
+    def shortcut(self, request):
+        return request.number % 2 and "odd"
+
+
+@pytest.mark.parametrize(
+    ("protocol", "is_hasty", "verdict"),
+    [
+        (RejectsOddValues, False, "ok"),
+        (ShedsLoad, False, "violated"),
+        (LogsPairs, True, "violated"),
+    ],
+)
+def test_a_saved_trace_has_the_verdict_of_its_run(protocol, is_hasty, verdict, tmp_path):
+    run = simulate(scenario(protocol, faults=CRASH, params={"is_hasty": is_hasty}))
+    run.trace.save(tmp_path / "trace.jsonl")
+
+    checked = json.loads(in_process("check", str(tmp_path / "trace.jsonl"), "--json")[1])
+
+    assert checked["verdicts"]["lost-write"] == run.verdicts["lost-write"] == verdict
 
 
 class RarelyRewrites(Server):
