@@ -135,11 +135,11 @@ def test_a_reply_that_any_concurrent_request_causes_is_no_conflict():
 
 class RejectsOddValues(Server):
     @staticmethod
-    def operations(_random, _client, number):
-        return "put", "x", number
+    def operations(random, _client, _number):
+        return "put", "x", random.randrange(10**9)
 
     def shortcut(self, request):
-        return request.number % 2 and "odd"
+        return request.operation[-1] % 2 and "odd"
 
 
 @pytest.mark.parametrize(
