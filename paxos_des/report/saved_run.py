@@ -16,7 +16,7 @@ from pathlib import Path
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
 from paxos_des.search.failures.edits import with_code
-from paxos_des.search.failures.failure import Failure, note_on_checks
+from paxos_des.search.failures.failure import Failure, note_on_checks, with_order
 from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.size_limits import check_size
 from paxos_des.support.file_formats import BYTES_MAX
@@ -35,7 +35,7 @@ def save_run(run: Run, path: Path) -> None:
     with quiet_nodes():  # they have printed everything in the run itself
         failure = _failure_of(run, where)
         check_size(failure.scenario, where, failure.schedule)
-        document = failure.to_dict()
+        document = with_order(failure).to_dict()
     # Only the text gets the other name: a scenario with it would import the protocol again.
     protocol = protocol_for(path.resolve().parent, run.scenario.protocol)
     text = format_json(with_code(document, {"protocol": protocol}))

@@ -19,7 +19,8 @@ from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Nack, Prepare
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search import fuzz
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, PROGRESS
+from paxos_des.search.failures.failure import PROGRESS
+from paxos_des.search.failures.searched import BEFORE_VARYING, DEFAULT_SEARCH
 from paxos_des.search.fixes import deadlocks, verdict
 from paxos_des.search.fixes.search_again import Searched
 from paxos_des.search.fixes.verdict import replay_failure

@@ -5,8 +5,9 @@ from collections.abc import Iterator
 from paxos_des.cluster.run import Run
 from paxos_des.scenario.calm import without_faults
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.failures.failure import BEFORE_SHRINKING, Failure
-from paxos_des.search.failures.similar_runs import OtherBugs, scenario_as_found
+from paxos_des.search.failures.failure import Failure
+from paxos_des.search.failures.searched import BEFORE_SHRINKING, scenario_as_found
+from paxos_des.search.failures.similar_runs import OtherBugs
 
 SEEDS = 3
 """The check has to pass in one of this many runs."""

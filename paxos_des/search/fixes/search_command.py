@@ -2,7 +2,8 @@
 
 from paxos_des.checks.suite import SAFETY
 from paxos_des.cluster.check_selection import checks_of
-from paxos_des.search.failures.failure import DEFAULT_SEARCH, Failure, checks_for_fix
+from paxos_des.search.failures.failure import Failure, checks_for_fix
+from paxos_des.search.failures.searched import DEFAULT_SEARCH
 from paxos_des.search.failures.shell_commands import (
     given_words,
     new_folder,

@@ -9,7 +9,7 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import BEFORE_VARYING
+from paxos_des.search.failures.searched import BEFORE_VARYING
 from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.sim.choices import Choice
 
