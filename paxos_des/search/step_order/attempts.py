@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import islice, pairwise
 
 from msgspec.structs import replace
 
@@ -15,6 +15,8 @@ from paxos_des.sim.choices import Choice
 
 PACES = (0, 1, 0.5, 2)
 """First, each step comes as soon as it can. Then it takes these multiples of its saved time."""
+SLOWEST_MAX = 8
+"""This many messages are tried with their longest delay, each in a run of its own."""
 GAP_MAX_US = 1_000_000
 """A longer time without a step, such as a pause of all nodes, does not make the ending longer."""
 
@@ -69,9 +71,12 @@ def _follow_each_way(
         followed = follow(setting, order, way._replace(pace=pace))
         has_added_types |= followed.has_added_types
         yield followed
-    yield follow(setting, order, way._replace(is_extreme=True))
     if has_added_types:  # they may have crossed a partition of the saved run
         yield follow(setting, order, way._replace(loses_added=True))
+    if spare:  # few steps are left, and one late message may be enough, as with a lease
+        messages = (step for step in order.steps if step.kind == "message" and step not in spare)
+        for step in islice(messages, SLOWEST_MAX):
+            yield follow(setting, order, way._replace(pace=1, slowest=step))
 
 
 def follow_laxly(setting: Setting, order: StepOrder) -> Followed:

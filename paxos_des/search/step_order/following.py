@@ -57,7 +57,7 @@ class Way(NamedTuple):
 
     is_lax: bool = False
     pace: float = 0  # each step takes at least this fraction of its saved time
-    is_extreme: bool = False  # a message that was slow is as slow as it can be
+    slowest: Step | None = None  # its message takes as long as it can, and later ones hurry
     loses_added: bool = False  # messages of added types are not delivered at once, but lost
     spare: Collection[Step] = ()  # it does not wait for these, which may only keep a timer quiet
     tolerated: Collection[Step] | None = None  # it gives up at any other step that has changed
@@ -286,9 +286,10 @@ class _Follower:
     def _delivery(self, message: Held, step: Step, from_us: int) -> _Move:
         if self._pending.first_on_link(message) is not message:
             return self._happening(message, _WANTED)
-        was_slow = step.at_us - step.sent_us > message.call[0] - message.since_us
-        if self._way.is_extreme and was_slow:
+        if step is self._way.slowest:
             from_us = message.latest_us
+        elif self._way.slowest is not None and self._way.slowest in self._turns.done_us:
+            from_us = 0
         if not (self._way.is_lax or message.retry_us):
             from_us = min(from_us, message.latest_us - 1)
         at_us = message.possible_us(max(self._env.now + 1, from_us))
