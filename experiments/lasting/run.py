@@ -4,6 +4,8 @@ Each bug of the detection benchmark is found, shrunk and saved. The file is then
 edit and after the fix, once as it is and once without its order of steps.
 """
 
+# ruff: noqa: T201 - it reports to the terminal
+
 import argparse
 import json
 import re
@@ -99,10 +101,11 @@ def _replay(saved: Path, source: str, kind: str | None, *, has_order: bool) -> O
     with TemporaryDirectory() as folder:
         (protocol := Path(folder, "protocol.py")).write_text(source)
         document = json.loads(saved.read_text())
+        kind = kind or document["protocol"].rpartition(":")[2]
         if not has_order:
             document.pop("order", None)
         (file := Path(folder, saved.name)).write_text(json.dumps(document))
-        code = {"protocol": f"{protocol}:{kind}"} if kind else None
+        code = {"protocol": f"{protocol}:{kind}"}
         failure, began_s = Failure.load(file, trust=True, code=code), time.process_time()
         replayed = replay_failure(failure)
     return Outcome(replayed.verdict, time.process_time() - began_s, replayed.reason)

@@ -18,9 +18,9 @@ from paxos_des.cli.outputs import saving
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.search.exploring import explore as search
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.free_files import save_in_free_file
+from paxos_des.search.failures.free_files import file_stem, save_in_free_file
 from paxos_des.search.failures.shell_commands import replay_as_found
-from paxos_des.search.shrinking.shrink import shrink, signature
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.support.diagnostics import current_reporter
 
 TELL_EVERY_S = 5
@@ -66,7 +66,7 @@ def explore(
         assert found.failure is not None
         folder.mkdir(parents=True, exist_ok=True)
         failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
-        file = save_in_free_file(failure, folder / f"{signature(failure)}.json", save_with_test)
+        file = save_in_free_file(failure, folder / f"{file_stem(failure)}.json", save_with_test)
 
     with saving({save: None if found.failure is None else out}, as_json=as_json):
         if as_json:

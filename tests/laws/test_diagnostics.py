@@ -76,7 +76,11 @@ def kinds_of(diagnostics):
 
 
 def test_each_kind_has_an_example():
-    assert KINDS.keys() - MISTAKES.keys() == {"usage", "stale-code"}  # not about a protocol
+    assert KINDS.keys() - MISTAKES.keys() == {
+        "usage",
+        "stale-code",
+        "timing-fix",
+    }  # of no single run
 
 
 @pytest.mark.parametrize("tool", TOOLS)

@@ -1,6 +1,6 @@
 """Saves failures under names that a tool chooses, without replacing the files of other searches.
 
-Such a name comes from a signature, a seed or a digest, so two failures can share it. The second one
+Such a name comes from a seed or a digest, so two failures may still share it. The second one
 gets a number, as in `agreement-02f4cf91ef-2.json`. A file that already holds the same failure is
 reused as it is, so repeating a search adds no files.
 
@@ -23,6 +23,13 @@ from paxos_des.search.failures.failure import MADE_WITH, Failure
 from paxos_des.search.failures.saved_scenario import saved_name
 from paxos_des.support.file_formats import is_own_file
 from paxos_des.support.files import read_document, write_text
+
+
+def file_stem(failure: Failure) -> str:
+    """Return a name that differs between failures. Shrinking keeps it, so a search that resumes
+    replaces its own draft.
+    """
+    return f"{failure.check}-{(failure.original or failure).digest[:10]}"
 
 
 def numbered(file: Path, number: int) -> Path:

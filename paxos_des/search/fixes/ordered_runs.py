@@ -11,7 +11,6 @@ from paxos_des.search.failures.saved_order import setting_of
 from paxos_des.search.failures.similar_runs import OtherBugs, ReplayBudget, similar_failure
 from paxos_des.search.step_order.attempts import (
     Evidence,
-    evidence_of,
     follow_laxly,
     schedules_of,
     spare_steps,
@@ -50,11 +49,10 @@ def find_in_order(failure: Failure, events: int, others: OtherBugs) -> InOrder:
 
     if found := find(()):
         return InOrder(found)
-    lax = follow_laxly(setting, order)
-    evidence = evidence_of(order, lax, is_bug)
-    if evidence.needs_other_timing:
+    lax = follow_laxly(setting, order, is_bug)
+    if lax.evidence.needs_other_timing:
         budget = ReplayBudget(events)
         spare = spare_steps(setting, order, lax, is_bug, budget.spend)
         if spare and (found := find(spare)):
             return InOrder(found)
-    return InOrder(evidence=evidence)
+    return InOrder(evidence=lax.evidence)

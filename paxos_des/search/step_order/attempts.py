@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from itertools import islice, pairwise
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -15,6 +16,10 @@ from paxos_des.sim.choices import Choice
 
 PACES = (0, 1, 0.5, 2)
 """First, each step comes as soon as it can. Then it takes these multiples of its saved time."""
+LAX_PACES = (1, 3)
+"""A step may have to wait for a node's clock, for example until a longer lease has expired."""
+SHIFTED_PACE = 1.05
+"""It changes every timestamp, but hardly any decision that depends on a clock."""
 SLOWEST_MAX = 8
 """This many messages are tried with their longest delay, each in a run of its own."""
 GAP_MAX_US = 1_000_000
@@ -79,27 +84,47 @@ def _follow_each_way(
             yield follow(setting, order, way._replace(pace=1, slowest=step))
 
 
-def follow_laxly(setting: Setting, order: StepOrder) -> Followed:
-    return follow(setting, order, Way(is_lax=True, pace=1))
+class LaxRun(NamedTuple):
+    """A run in which anything may be late, and what it shows."""
+
+    pace: float
+    followed: Followed
+    evidence: Evidence
+
+
+def follow_laxly(setting: Setting, order: StepOrder, is_bug: IsBug) -> LaxRun:
+    """Return a lax run that has the bug, or else the one that follows the order furthest."""
+    runs = []
+    for pace in LAX_PACES:
+        followed = follow(setting, order, Way(is_lax=True, pace=pace))
+        runs.append(LaxRun(pace, followed, _evidence_of(order, followed, is_bug)))
+        if runs[-1].evidence.needs_other_timing:
+            return runs[-1]
+    return max(runs, key=lambda run: run.evidence.followed)
 
 
 def without_timed_outputs(setting: Setting, order: StepOrder) -> StepOrder:
     """Return an order without what depends on the times of its steps, such as the timestamp in a
     message. With the code that has just recorded it, nothing else can differ.
     """
-    followed, steps = follow(setting, order, Way(is_lax=True)), []
-    for step in order.steps:
-        made, outputs = followed.outputs.get(step, []), []
-        for output in step.outputs:
-            if output in made:
-                outputs.append(output)
-            elif any(_is_alike(output, other) for other in made):
-                outputs.append(replace(output, content=None))
-        steps.append(replace(step, outputs=list(dict.fromkeys(outputs))))
-    return replace(order, steps=steps)
+    for pace in (1, SHIFTED_PACE):
+        made = follow(setting, order, Way(is_lax=True, pace=pace)).outputs
+        steps = [_with_outputs_among(step, made.get(step, [])) for step in order.steps]
+        order = replace(order, steps=steps)
+    return order
 
 
-def evidence_of(order: StepOrder, lax: Followed, is_bug: IsBug) -> Evidence:
+def _with_outputs_among(step: Step, made: list[Output]) -> Step:
+    outputs = []
+    for output in step.outputs:
+        if output in made:
+            outputs.append(output)
+        elif any(_is_alike(output, other) for other in made):
+            outputs.append(replace(output, content=None))
+    return replace(step, outputs=list(dict.fromkeys(outputs)))
+
+
+def _evidence_of(order: StepOrder, lax: Followed, is_bug: IsBug) -> Evidence:
     size, has_bug = len(order.steps), is_bug(lax.violation)
     for number, step in enumerate(order.steps):
         if step in lax.missed:
@@ -130,18 +155,19 @@ def _is_alike(output: Output, other: Output) -> bool:
 def spare_steps(
     setting: Setting,
     order: StepOrder,
-    lax: Followed,
+    lax: LaxRun,
     is_bug: IsBug,
     may_spend: Callable[[int], bool],
 ) -> set[Step]:
     """Return steps without which a lax run gets the same messages, and still has the bug.
     `may_spend` is told the events of each run, and says whether to make another.
     """
-    spare, tolerated = {step for step in lax.missed if not step.is_of_fault}, set(lax.changed)
+    spare = {step for step in lax.followed.missed if not step.is_of_fault}
+    tolerated = set(lax.followed.changed)
     causes: set[tuple[str, int]] = set()  # the node and time at which a needed message is sent
     for step in reversed(order.steps):
         if not (step.is_of_fault or step in spare or (step.node, step.at_us) in causes):
-            way = Way(is_lax=True, pace=1, spare=spare | {step}, tolerated=tolerated)
+            way = Way(is_lax=True, pace=lax.pace, spare=spare | {step}, tolerated=tolerated)
             without = follow(setting, order, way)
             if is_bug(without.violation):
                 spare.add(step)

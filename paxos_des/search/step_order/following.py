@@ -205,7 +205,7 @@ class _Follower:
 
     def _moves_out_of_turn(self, held: Held) -> Iterator[_Move]:
         """Yield what may have to happen to a message or timer before the order asks for it."""
-        if held.event.kind == "deliver":
+        if held.event.kind == "deliver" and self._pending.first_on_link(held) is held:
             if held.name not in self._order.types:
                 self.result.has_added_types = True
                 if not (self._way.loses_added and held.is_optional):
@@ -286,9 +286,10 @@ class _Follower:
     def _delivery(self, message: Held, step: Step, from_us: int) -> _Move:
         if self._pending.first_on_link(message) is not message:
             return self._happening(message, _WANTED)
-        if step is self._way.slowest:
+        slowest = self._way.slowest
+        if step is slowest:
             from_us = message.latest_us
-        elif self._way.slowest is not None and self._way.slowest in self._turns.done_us:
+        elif slowest is not None and slowest in self._turns.done_us:
             from_us = 0
         if not (self._way.is_lax or message.retry_us):
             from_us = min(from_us, message.latest_us - 1)
@@ -323,7 +324,7 @@ class _Follower:
             fillers = self._turns.fillers.get(step or node, ())
             for held in reversed(self._pending.held):
                 is_filler = held.event.node == node and (held.event.peer, held.name) in fillers
-                if is_filler and not self._turns.awaits(held):
+                if is_filler and not self._turns.awaits(self._pending.first_on_link(held)):
                     yield self._happening(held, _FILLER)
 
     # The moves.
