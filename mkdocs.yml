@@ -74,6 +74,7 @@ nav:
       - Limits and alternatives: limits.md
       - Performance: performance.md
       - Formats and compatibility: formats.md
+      - Files from earlier releases: reference/old-files.md
       - Architecture: architecture.md
       - Changelog: CHANGELOG.md
       - Contributing: CONTRIBUTING.md
