@@ -231,6 +231,7 @@ def test_a_number_of_nodes_runs_the_class_alone():
     )
 
     assert {classes_of(one) for one in (alone, *same)} == {"node=Mine"}
+    assert eval(repr(alone)) == alone  # noqa: S307
 
 
 def test_a_sweep_over_numbers_of_nodes_runs_the_class_alone_too():
