@@ -14,6 +14,7 @@ from shell import ROOT
 
 from paxos_des import Scenario
 from paxos_des.paxos.mutants import mutant_named
+from paxos_des.scenario.user_keys import FileKeys
 
 RELEASES = ROOT / "tests" / "releases"
 
@@ -63,7 +64,7 @@ def scenario_of_row(row):
     if "mutant" in row:
         return mutant_named(row["mutant"]).scenario
     scenario = Scenario.load(row["file"]) if "file" in row else Scenario.named(row["preset"])
-    return scenario.replace(**row.get("changes", {}))
+    return scenario.with_keys(("", FileKeys(row.get("changes", {}))))  # they may be old keys
 
 
 def stored_files():
