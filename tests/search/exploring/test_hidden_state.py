@@ -20,6 +20,7 @@ from shell import in_process
 from paxos_des import Node, Scenario
 from paxos_des.errors import InputError
 from paxos_des.search.exploring import explore
+from paxos_des.search.exploring.shared_state import SharedState
 
 pytestmark = pytest.mark.smoke
 
@@ -164,20 +165,11 @@ def test_attributes_of_a_message_that_are_no_fields_are_seen(is_right):
 
 STACK, TABLE, COUNTER, CONTEXT = [], {"a": 1}, itertools.count(), ContextVar("context")
 LOCAL, NUMBERS = threading.local(), (number for number in itertools.count())
-HOLDER = [FIRST := ([],)]
 
 
 def toggle(_):
     """Change a variable, and change it back with the next call."""
     STACK.pop() if STACK else STACK.append(1)
-
-
-def in_equal_copy(_):
-    """Replace a value by an equal one, and change that one with a later call."""
-    if HOLDER[0] is not FIRST:
-        HOLDER[0][0].append(1)
-    else:
-        HOLDER[0] = ([],)
 
 
 def in_default(value, kept=[]):  # noqa: B006
@@ -212,7 +204,6 @@ def list_of(name, *, kind):
     ("change", "named"),
     [
         (toggle, "STACK"),
-        (in_equal_copy, "HOLDER"),
         (in_default, "a default argument of in_default"),
         (in_attribute, "an attribute of in_attribute"),
         (in_new_global, "LAST"),
@@ -233,6 +224,22 @@ def test_state_that_all_nodes_share_is_refused_by_name(change, named):
 
     with pytest.raises(InputError, match=rf"^cannot explore Shares: .*{named}\b.*line \d+"):
         explored(Shares)
+
+
+def test_a_change_in_an_equal_copy_of_shared_state_is_refused():
+    holder = [[]]
+
+    class Shares(Chooser):
+        def keep(self, value):
+            holder[0].append(value)
+
+    shared = SharedState(Scenario(protocol=Shares))
+    holder[0] = []
+    shared.require_unchanged()
+    holder[0].append(1)
+
+    with pytest.raises(InputError, match="holder"):
+        shared.require_unchanged()
 
 
 class InCachedList(Chooser):
