@@ -19,10 +19,15 @@ def test_live_within_is_not_checked_if_a_preset_has_the_adversarial_pump(tmp_pat
     assert scenario.liveness_deadline_us is None
 
 
-@pytest.mark.parametrize("keys", [{"values": 2}, {"rules": 4}, {"timer_rules": "v1"}])
-def test_only_files_may_have_old_keys(keys):
+def test_only_files_may_have_the_keys_of_the_first_release():
     with pytest.raises(InputError, match="unknown key"):
-        Scenario(**keys)
+        Scenario(values=2)
+
+
+def test_an_example_that_a_release_has_printed_still_runs():
+    assert Scenario(requests=2, rules=4) == Scenario(requests=2)
+    with pytest.warns(UserWarning, match="timer_rules"):
+        assert Scenario(requests=2, timer_rules="v1") == Scenario(requests=2)
 
 
 def test_a_plan_may_vary_old_keys(tmp_path):
