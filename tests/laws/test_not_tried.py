@@ -95,7 +95,8 @@ class Chatter(Node):
 def test_more_seeds_are_no_advice_for_a_deadline_that_no_client_waits_for():
     report = fuzz(seeds=24, protocol=Chatter, ignore="all")
 
-    assert "lasting faults under a deadline: none occurred" in report.not_tried
+    assert "seeds" not in " ".join(report.not_tried)
+    assert report.skipped["liveness"] == report.schedules
 
 
 @pytest.mark.sampled(every=2)

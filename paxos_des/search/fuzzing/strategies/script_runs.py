@@ -65,10 +65,12 @@ def liveness_runs(
     if scripts is None:
         return liveness.liveness_attempt
 
+    links = scenario.links if "links" in scenario.given_keys else ()
+
     def run(number: int, seed: int) -> Attempt:
         number, place = divmod(number, PRESET_ONE_IN)
-        if place:
-            cluster = draw_scenario(scripts.fitter, seed).derive(name=lasting.name)
+        if place < PRESET_ONE_IN - 1:
+            cluster = draw_scenario(scripts.fitter, seed).derive(name=lasting.name, links=links)
             if timed := _with_deadline(scripts, cluster, seed, liveness):
                 return liveness.attempt_in(timed, seed, _is_control_quick)
         return liveness.liveness_attempt(number, seed)
