@@ -184,7 +184,8 @@ def test_a_what_if_opens_at_its_first_event_that_the_original_run_lacks(name: st
         columns = accumulate(run["time"]), run["node"], run["peer"], run["label"], run["mark"], lost
         return list(zip(*columns, strict=True))
 
-    original, *others = data_of(page_of(shrunk_run(name)))["runs"]
+    data = data_of(page_of(shrunk_run(name)))
+    original, *others = data["runs"]
     known = set(events_of(original))
 
     assert others
@@ -192,6 +193,9 @@ def test_a_what_if_opens_at_its_first_event_that_the_original_run_lacks(name: st
         new = [event[0] for event in events_of(other) if event not in known]
         opened = events_of(other)[other["start"]]
         assert (opened not in known, opened[0]) == (True, new[0]), other["without"]
+    # Without its crash, no-resend first lacks the request that follows a permanent fault.
+    lacking = [text for text in data["texts"] if "lacks an event of client-0" in str(text)]
+    assert bool(lacking) == (name == "no-resend")
 
 
 def test_a_what_if_says_so_if_nothing_is_chosen():

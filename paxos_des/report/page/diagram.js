@@ -78,6 +78,7 @@ function addUpHeights() {
 /** Draw what is in view, or all of it. */
 function layOut(all = false) {
   const diagram = byId("diagram");
+  byId("lanes").style.setProperty("--scrolled", `${diagram.scrollLeft}px`); // it scrolls by itself, so `sticky` fails
   const anchor = Math.max(0, lastUpTo(tops, diagram.scrollTop));
   const first = all ? 0 : Math.max(0, anchor - 8);
   const last = all ? items.length : Math.min(items.length, first + Math.ceil(diagram.clientHeight / ROW) + 15);

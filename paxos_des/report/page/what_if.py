@@ -1,6 +1,7 @@
 """The "what if not?" of a page: the same run without one override, or one fault of its scenario."""
 
 from collections import Counter
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -13,7 +14,7 @@ from paxos_des.node.runtime.logs import describe_slot, slot_from_json
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.story import Story
 from paxos_des.report.telling import tell
-from paxos_des.report.timeline import TimelineEvent, first_difference
+from paxos_des.report.timeline import SENDS, TimelineEvent, first_difference
 from paxos_des.report.value_text import Text, as_json, describe_data, describe_name, format_value
 from paxos_des.report.wording import Entry
 from paxos_des.scenario.protocol.history import FORGOTTEN
@@ -79,28 +80,45 @@ def difference_of(story: Story, original: Story) -> Step | None:
     lacks events itself, the note is where the first one is missing. Return None if the runs agree.
     """
     old, new = _without_nemesis(original), _without_nemesis(story)
-    old_rows, numbers = list(old.values()), list(new)
-    place = first_difference(old_rows, list(new.values()))
+    place = first_difference(list(old.values()), list(new.values()))
     if place < 0 or not (old and new):
         return None
-    # A lost message splits the effects of a step into several rows, so entries are compared.
-    known = Counter(_content(entry) for row in old_rows[place:] for entry in row.entries)
-    for number in numbers[place:]:
-        for content in map(_content, new[number].entries):
-            known[content] -= 1
-            if known[content] < 0:
-                return Step(number, "event", ("Here, this run differs from the original one",))
-    text = "From here on, this run differs from the original one only by missing events"
-    return Step(numbers[place], "event", (text,))
+    old_rows, new_rows = (dict(list(rows.items())[place:]) for rows in (old, new))
+    added = next(_unmatched(new_rows, old_rows), None)
+    if added is None:
+        text = "From here on, this run differs from the original one only by missing events"
+        return Step(next(iter(new_rows)), "event", (text,))
+    text = "Here, this run differs from the original one"
+    lacking = (old[number] for number in _unmatched(old_rows, new_rows))
+    missing = next((row for row in lacking if not (row.is_lost or row.mark in "!x")), None)
+    if missing is not None and missing.at_us < new[added].at_us:
+        text += f". It already lacks an event of {missing.node} at {format_duration(missing.at_us)}"
+    return Step(added, "event", (text,))
+
+
+def _unmatched(rows: dict[int, TimelineEvent], others: dict[int, TimelineEvent]) -> Iterator[int]:
+    """Yield the numbers of the rows that show something which the `others` do not. A lost message
+    splits the effects of a step into several rows, so their entries are compared.
+    """
+    known = Counter(content for row in others.values() for content in _contents(row))
+    for number, row in rows.items():
+        contents = list(_contents(row))
+        known.subtract(contents)
+        if any(known[content] < 0 for content in contents):
+            yield number
 
 
 def _without_nemesis(story: Story) -> dict[int, TimelineEvent]:
     return {at: row for at, row in enumerate(story.rows) if row.entries[0]["event"] != "nemesis"}
 
 
-def _content(entry: Entry) -> str:
-    """Return what an entry says, without the positions that any earlier difference shifts."""
-    return repr([item for item in entry.items() if item[0] not in ("index", "message_id")])
+def _contents(row: TimelineEvent) -> Iterator[str]:
+    """Yield what a row shows, without the positions that any earlier difference shifts. A message
+    is shown where it arrives.
+    """
+    for entry in row.entries:
+        if entry["event"] not in SENDS:
+            yield repr([item for item in entry.items() if item[0] not in ("index", "message_id")])
 
 
 def outcome(story: Story, failing: Story) -> Text:
