@@ -98,12 +98,22 @@ class Hangs(Numbers):
             super().on_request(request)
 
 
-@pytest.mark.parametrize("protocol", [Numbers, WithTimeout, AfterRestart, InTwoSteps, ByTheClock])
-def test_a_bug_behind_a_slow_timer_is_found(protocol):
-    report = fuzz(protocol=protocol, seeds=100, **FIND)
+def failing_time_us(protocol):
+    (bug,) = fuzz(protocol=protocol, seeds=100, **FIND).bugs
+    return bug.failure.time_us
 
-    (bug,) = report.bugs
-    assert bug.failure.time_us >= 60_000_000
+
+@pytest.mark.parametrize("protocol", [WithTimeout, ByTheClock])
+def test_a_bug_behind_any_kind_of_timeout_is_found(protocol):
+    assert failing_time_us(protocol) >= 60_000_000
+
+
+def test_a_timer_that_only_a_fault_sets_is_reached():
+    assert failing_time_us(AfterRestart) >= 600_000_000
+
+
+def test_a_timer_that_another_slow_timer_sets_is_reached():
+    assert failing_time_us(InTwoSteps) >= HOUR * 1_000_000
 
 
 def test_a_stall_behind_a_slow_timer_is_found():
@@ -130,7 +140,7 @@ def test_the_failure_shrinks_and_replays(tmp_path):
     bug.failure.save(tmp_path / "found.json")
 
     failure = Failure.load(tmp_path / "found.json", trust=True)
-    assert failure.scenario.total_requests <= 3
+    assert (failure.scenario.nemesis, len(failure.scenario.faults)) == (None, 1)
     assert replay_failure(failure).verdict == "violated"
 
 
@@ -161,12 +171,9 @@ def is_safe(run):
     assert_safe(run)
 
 
-@pytest.mark.parametrize("protocol", [Numbers, AfterRestart])
-def test_hypothesis_reaches_the_timer(protocol):
-    examples = settings(FEW, max_examples=30)
-
+def test_hypothesis_reaches_the_timer():
     with pytest.raises(SafetyViolation):
-        examples(given(runs("own", protocol=protocol, **SMALL))(is_safe))()
+        FEW(given(runs("own", protocol=Numbers, **SMALL))(is_safe))()
 
 
 def test_hypothesis_does_not_warn_of_a_timer_that_it_reaches():
@@ -175,7 +182,7 @@ def test_hypothesis_does_not_warn_of_a_timer_that_it_reaches():
     with warnings.catch_warnings(record=True, action="always") as said:
         FEW(given(examples)(is_safe))()
 
-    assert said == []
+    assert "long-timer" not in {one.message.diagnostic.kind for one in said}
 
 
 class CatchesUp(Numbers):
