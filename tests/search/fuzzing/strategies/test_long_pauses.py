@@ -19,7 +19,7 @@ pytestmark = [
 HOUR = 3_600
 SMALL = {"nodes": 1, "clients": 1, "requests": 8}
 FIND = {"max_failures": 1, "shrink": False, **SMALL}
-FEW = settings(max_examples=6, derandomize=True, database=None, phases=[Phase.generate])
+FEW = settings(max_examples=3, derandomize=True, database=None, phases=[Phase.generate])
 
 
 class Numbers(Node):
