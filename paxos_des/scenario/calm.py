@@ -25,7 +25,7 @@ def calm_scenario(scenario: Scenario, *, only_given: bool = False, **load: objec
     return Scenario.from_dict(keys, where="the calm run")
 
 
-def without_faults(scenario: Scenario, *, heals: bool = True) -> Scenario:
+def fault_free(scenario: Scenario, *, heals: bool = True) -> Scenario:
     """Return a scenario in which no node fails, and no message is lost or duplicated. Without
     `heals`, the nodes that are failed from the start stay so.
     """

@@ -10,7 +10,7 @@ from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.default_search import Unnamed, as_fuzzed, planned_kinds
 from paxos_des.search.fuzzing.ruled_out import ruled_out_kinds
 from paxos_des.search.fuzzing.strategies import DEFAULT
-from paxos_des.search.fuzzing.strategies.kinds import KINDS, Kind
+from paxos_des.search.fuzzing.strategies.kinds import KINDS, RunKind
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.runs import Runs
 
@@ -144,7 +144,7 @@ class Plain(Runs):
 
 @pytest.mark.parametrize("stage", ["share", "aimed"])
 def test_a_new_kind_needs_only_a_row(monkeypatch, stage):
-    monkeypatch.setitem(KINDS, "new", Kind(stage, 1_000, Plain, (), "a plain run"))
+    monkeypatch.setitem(KINDS, "new", RunKind(stage, 1_000, Plain, (), "a plain run"))
 
     assert fuzz(protocol=Echo, seeds=28, requests=2, nodes=3, **{"nemesis.until": "300ms"}).kinds[
         "new"

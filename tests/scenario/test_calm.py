@@ -4,7 +4,7 @@ from fnmatch import fnmatchcase
 
 from paxos_des import Node, Scenario
 from paxos_des.scenario import scenario as scenario_module
-from paxos_des.scenario.calm import calm_scenario, without_faults
+from paxos_des.scenario.calm import calm_scenario, fault_free
 from paxos_des.search import profile
 from paxos_des.search.profile import decides_without_faults, profile_of
 
@@ -49,7 +49,7 @@ def test_a_scenario_without_faults_keeps_its_load_and_its_delays():
     links = [slow | {"drop": 0.5}, {"from": "node-1", "to": "*", "duplicate": 0.5}]
     kept = {"delay": "9ms", "requests": 7, "disks": "on", **OF_PROTOCOL}
 
-    found = without_faults(Scenario(links=links, **kept, **TROUBLE))
+    found = fault_free(Scenario(links=links, **kept, **TROUBLE))
 
     assert found == Scenario(links=[slow], **kept)
 

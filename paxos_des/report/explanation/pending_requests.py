@@ -8,7 +8,7 @@ from paxos_des.report.story.story import Story
 from paxos_des.report.wording import Entry
 
 
-class PendingRequest(NamedTuple):
+class UnansweredRequest(NamedTuple):
     """An `invoke` entry without a response, and the last step in which a server got its request.
     If none did, that is the step in which the client made it.
     """
@@ -17,7 +17,9 @@ class PendingRequest(NamedTuple):
     last_step: HandlerCall | None
 
 
-def pending_requests(story: Story, before_us: float, end_us: int) -> dict[NodeId, PendingRequest]:
+def pending_requests(
+    story: Story, before_us: float, end_us: int
+) -> dict[NodeId, UnansweredRequest]:
     """Return one request of each client that is pending at `end_us`: first the one that the
     violation names, and then the oldest ones, if they were made by `before_us`.
     """
@@ -32,11 +34,11 @@ def pending_requests(story: Story, before_us: float, end_us: int) -> dict[NodeId
             named.append(entry)
         elif entry["time_us"] <= before_us:
             others.append(entry)
-    pending: dict[NodeId, PendingRequest] = {}
+    pending: dict[NodeId, UnansweredRequest] = {}
     for entry in (*named, *others):
         if entry["node"] not in pending:
             arrivals = story.origins.arrivals(*entry["command"][:2])
             steps = [call for call in arrivals if call.at_us <= end_us]
             last = steps[-1] if steps else story.recorder.owner(entry["index"])
-            pending[entry["node"]] = PendingRequest(entry, last)
+            pending[entry["node"]] = UnansweredRequest(entry, last)
     return pending

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from paxos_des.cluster.run import Run
-from paxos_des.scenario.calm import without_faults
+from paxos_des.scenario.calm import fault_free
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.searched import BEFORE_SHRINKING, scenario_as_found
@@ -37,7 +37,7 @@ def _calm_scenario_of(failure: Failure) -> Scenario:
     if not is_known and found.to_dict().get("max_slots") == 1:  # shrinking may have set this limit
         found = found.derive(max_slots="unbounded")
     # Only from before shrinking is it known that the check could judge beside the failed nodes.
-    return without_faults(found, heals=is_known).derive(
+    return fault_free(found, heals=is_known).derive(
         requests=min(found.requests, REQUESTS_PER_CLIENT * found.clients),
         liveness_deadline=None,
         horizon_us=max(found.horizon_us, END_US),

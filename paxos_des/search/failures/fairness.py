@@ -31,7 +31,7 @@ from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
-from paxos_des.scenario.calm import without_faults
+from paxos_des.scenario.calm import fault_free
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
@@ -213,7 +213,7 @@ class Fairness:
     def _fails_without_faults(self, scenario: Scenario, schedule: Schedule = ()) -> bool:
         """Return whether a scenario fails by itself, with the requests of a schedule."""
         operations = tuple(one for one in schedule if one.key.kind == "operation")
-        return self._fails(without_faults(scenario), operations, None)
+        return self._fails(fault_free(scenario), operations, None)
 
     def _fails_with_control(self, scenario: Scenario, schedule: Schedule) -> bool:
         with suppress(ScenarioError):

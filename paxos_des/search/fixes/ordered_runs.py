@@ -10,19 +10,19 @@ from paxos_des.search.failures.failure import Failure, allows_any_timing, is_sam
 from paxos_des.search.failures.saved_order import setting_of
 from paxos_des.search.failures.similar_runs import OtherBugs, ReplayBudget, similar_failure
 from paxos_des.search.step_order.attempts import (
-    Evidence,
+    OrderEvidence,
     follow_laxly,
     schedules_of,
     spare_steps,
 )
-from paxos_des.search.step_order.steps import Step
+from paxos_des.search.step_order.saved_steps import SavedStep
 
 
 class InOrder(NamedTuple):
     """An ordinary run that has the bug, or else the evidence that it is gone."""
 
     failure: Failure | None = None
-    evidence: Evidence | None = None
+    evidence: OrderEvidence | None = None
 
 
 def find_in_order(failure: Failure, events: int, others: OtherBugs) -> InOrder:
@@ -34,7 +34,7 @@ def find_in_order(failure: Failure, events: int, others: OtherBugs) -> InOrder:
     setting = setting_of(failure, has_any_timing=allows_any_timing(failure.scenario))
     is_bug = partial(is_same_bug, failure=failure)
 
-    def find(spare: Collection[Step]) -> Failure | None:
+    def find(spare: Collection[SavedStep]) -> Failure | None:
         for scenario, schedule in schedules_of(setting, order, spare):
             with suppress(RunTooLongError):
                 start = partial(failure.simulate, scenario, schedule, record="nothing")

@@ -3,7 +3,7 @@
 A schedule says when things happen, and leaves their order to the code's timers, so it misses its
 aim once a timeout changes. An order lists what each node handled, and leaves the times open.
 
-- `steps`: the data, and its form in a failure file.
+- `saved_steps`: the data, and its form in a failure file.
 - `setting`: the scenario and faults within which an order is recorded and followed.
 - `recording`: turns a run into an order.
 - `pending`: holds messages, timers and fsyncs, and turns their times into a schedule.

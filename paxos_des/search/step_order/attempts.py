@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from paxos_des.checks.check import Violation
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.step_order.following import Followed, Way, follow
+from paxos_des.search.step_order.saved_steps import Output, SavedStep, StepOrder
 from paxos_des.search.step_order.setting import Setting
-from paxos_des.search.step_order.steps import Output, Step, StepOrder
 from paxos_des.sim.choices import Choice
 
 PACES = (0, 1, 0.5, 2)
@@ -29,7 +29,7 @@ IsBug = Callable[[Violation | None], bool]
 
 
 @dataclass(frozen=True, slots=True)
-class Evidence:
+class OrderEvidence:
     """What the current code does with the saved steps, if they may take any time."""
 
     steps: int
@@ -52,7 +52,7 @@ class Evidence:
 
 
 def schedules_of(
-    setting: Setting, order: StepOrder, spare: Collection[Step] = ()
+    setting: Setting, order: StepOrder, spare: Collection[SavedStep] = ()
 ) -> Iterator[tuple[Scenario, tuple[Choice, ...]]]:
     """Yield different runs that take the steps of an order as far as they can. Each continues for a
     while, because the damage may be done but not yet seen.
@@ -69,7 +69,7 @@ def schedules_of(
 
 
 def _follow_each_way(
-    setting: Setting, order: StepOrder, spare: Collection[Step]
+    setting: Setting, order: StepOrder, spare: Collection[SavedStep]
 ) -> Iterator[Followed]:
     way, has_added_types = Way(is_lax=setting.has_any_timing, spare=spare), False
     for pace in PACES:
@@ -89,7 +89,7 @@ class LaxRun(NamedTuple):
 
     pace: float
     followed: Followed
-    evidence: Evidence
+    evidence: OrderEvidence
 
 
 def follow_laxly(setting: Setting, order: StepOrder, is_bug: IsBug) -> LaxRun:
@@ -114,7 +114,7 @@ def without_timed_outputs(setting: Setting, order: StepOrder) -> StepOrder:
     return order
 
 
-def _with_outputs_among(step: Step, made: list[Output]) -> Step:
+def _with_outputs_among(step: SavedStep, made: list[Output]) -> SavedStep:
     outputs = []
     for output in step.outputs:
         if output in made:
@@ -124,19 +124,19 @@ def _with_outputs_among(step: Step, made: list[Output]) -> Step:
     return replace(step, outputs=list(dict.fromkeys(outputs)))
 
 
-def _evidence_of(order: StepOrder, lax: Followed, is_bug: IsBug) -> Evidence:
+def _evidence_of(order: StepOrder, lax: Followed, is_bug: IsBug) -> OrderEvidence:
     size, has_bug = len(order.steps), is_bug(lax.violation)
     for number, step in enumerate(order.steps):
         if step in lax.missed:
-            return Evidence(size, number, f"this step no longer happens: {step}", has_bug)
+            return OrderEvidence(size, number, f"this step no longer happens: {step}", has_bug)
         if step not in lax.outputs:  # a violation has ended the run
-            return Evidence(size, number, None, has_bug)
+            return OrderEvidence(size, number, None, has_bug)
         if change := _change_of(step, lax.outputs[step]):
-            return Evidence(size, number, f"{step}, and {change}", has_bug)
-    return Evidence(size, size, None, has_bug)
+            return OrderEvidence(size, number, f"{step}, and {change}", has_bug)
+    return OrderEvidence(size, size, None, has_bug)
 
 
-def _change_of(step: Step, made: list[Output]) -> str | None:
+def _change_of(step: SavedStep, made: list[Output]) -> str | None:
     """Describe the first saved output of a step that it no longer makes."""
     for output in step.outputs:
         alike = [other for other in made if _is_alike(output, other)]
@@ -158,7 +158,7 @@ def spare_steps(
     lax: LaxRun,
     is_bug: IsBug,
     may_spend: Callable[[int], bool],
-) -> set[Step]:
+) -> set[SavedStep]:
     """Return steps without which a lax run gets the same messages, and still has the bug.
     `may_spend` is told the events of each run, and says whether to make another.
     """

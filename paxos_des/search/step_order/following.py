@@ -31,8 +31,8 @@ from paxos_des.search.step_order.pending import (
     PendingEvents,
     TimingChoices,
 )
+from paxos_des.search.step_order.saved_steps import Output, SavedStep, StepOrder, watch_outputs
 from paxos_des.search.step_order.setting import Setting
-from paxos_des.search.step_order.steps import Output, Step, StepOrder, watch_outputs
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.events import CrashEvent
 from paxos_des.sim.node_env.timeouts import TIMER_SUFFIX
@@ -57,10 +57,12 @@ class Way(NamedTuple):
 
     is_lax: bool = False
     pace: float = 0  # each step takes at least this fraction of its saved time
-    slowest: Step | None = None  # its message takes as long as it can, and later ones hurry
+    slowest: SavedStep | None = None  # its message takes as long as it can, and later ones hurry
     loses_added: bool = False  # messages of added types are not delivered at once, but lost
-    spare: Collection[Step] = ()  # it does not wait for these, which may only keep a timer quiet
-    tolerated: Collection[Step] | None = None  # it gives up at any other step that has changed
+    spare: Collection[
+        SavedStep
+    ] = ()  # it does not wait for these, which may only keep a timer quiet
+    tolerated: Collection[SavedStep] | None = None  # it gives up at any other step that has changed
 
 
 @dataclass
@@ -72,9 +74,11 @@ class Followed:
     end_us: int = 0
     events: int = 0
     has_added_types: bool = False
-    missed: list[Step] = field(default_factory=list)  # they could not happen
-    changed: list[Step] = field(default_factory=list)  # their messages had other contents
-    outputs: dict[Step, list[Output]] = field(default_factory=dict)  # of each step that was taken
+    missed: list[SavedStep] = field(default_factory=list)  # they could not happen
+    changed: list[SavedStep] = field(default_factory=list)  # their messages had other contents
+    outputs: dict[SavedStep, list[Output]] = field(
+        default_factory=dict
+    )  # of each step that was taken
 
 
 def follow(setting: Setting, order: StepOrder, way: Way) -> Followed:
@@ -96,13 +100,15 @@ def follow(setting: Setting, order: StepOrder, way: Way) -> Followed:
 class _Turns:
     """The steps that are still to be taken, in all and at each node."""
 
-    def __init__(self, order: StepOrder, spare: Collection[Step]) -> None:
+    def __init__(self, order: StepOrder, spare: Collection[SavedStep]) -> None:
         self.left = deque(step for step in order.steps if step not in spare)
-        self.at_node: dict[NodeId, deque[Step]] = defaultdict(deque)
-        self.causes: dict[Step, Step | None] = {}  # the last step of its sender, or else its node
+        self.at_node: dict[NodeId, deque[SavedStep]] = defaultdict(deque)
+        self.causes: dict[
+            SavedStep, SavedStep | None
+        ] = {}  # the last step of its sender, or else its node
         # The senders and types of the spare messages before a step, or after a node's last one.
-        self.fillers: dict[Step | NodeId, set[tuple[NodeId, str]]] = {}
-        self.done_us: dict[Step | None, int] = {None: 0}
+        self.fillers: dict[SavedStep | NodeId, set[tuple[NodeId, str]]] = {}
+        self.done_us: dict[SavedStep | None, int] = {None: 0}
         skipped: dict[NodeId, set[tuple[NodeId, str]]] = defaultdict(set)
         for step in order.steps:
             if step not in spare:
@@ -113,13 +119,13 @@ class _Turns:
                 skipped[step.node].add((step.peer, step.name))
         self.fillers.update(skipped.items())
 
-    def _cause_of(self, step: Step) -> Step | None:
+    def _cause_of(self, step: SavedStep) -> SavedStep | None:
         if step.kind != "message":
             return next(reversed(self.at_node[step.node]), None)
         earlier = reversed(self.at_node[step.peer])
         return next((one for one in earlier if one.at_us <= step.sent_us), None)
 
-    def next_at(self, node: NodeId) -> Step | None:
+    def next_at(self, node: NodeId) -> SavedStep | None:
         return next(iter(self.at_node[node]), None)
 
     def is_timers_turn(self, timer: Held) -> bool:
@@ -131,7 +137,7 @@ class _Turns:
         steps = self.at_node[message.event.node]
         return any(_is_for(message, step) and not _differences(message, step) for step in steps)
 
-    def remove(self, step: Step, now_us: int) -> None:
+    def remove(self, step: SavedStep, now_us: int) -> None:
         self.left.remove(step)
         self.at_node[step.node].remove(step)
         self.done_us[step] = now_us
@@ -157,7 +163,7 @@ class _Follower:
         self._injector = cluster.injector()
         self._turns = _Turns(order, way.spare)
         self._last_us = self._last_saved_us = 0  # of the last step that was taken in its turn
-        self._last_at: dict[NodeId, Step] = {}
+        self._last_at: dict[NodeId, SavedStep] = {}
         self._ends = {step.peer: step for step in order.steps if step.kind == "end"}
         self._faults: dict[str, Fault] = {}  # by number, with the times of this run
         self._lasting: dict[str, tuple[float, Callable[[], None]]] = {}  # when it must end, and how
@@ -219,7 +225,7 @@ class _Follower:
         if held.event.kind == "timer" and held.latest_us > self._env.now + 1:
             yield from self._rescue(held)
 
-    def _next_step(self, step: Step, *, is_writing: bool) -> _Move:
+    def _next_step(self, step: SavedStep, *, is_writing: bool) -> _Move:
         """Return the move that takes a step, prepares it or skips it."""
         saved_gap_us = step.at_us - self._last_saved_us
         paced_us = self._last_us + round(self._way.pace * saved_gap_us)
@@ -264,7 +270,7 @@ class _Follower:
                 return self._happening(held, _WANTED)
         return None
 
-    def _move_of(self, step: Step, from_us: int = 0) -> _Move | None:
+    def _move_of(self, step: SavedStep, from_us: int = 0) -> _Move | None:
         """Return the move that takes a step, or prepares it; None if there is none now."""
         if not step.is_writing and (finishing := self._finishing(step.node)):
             return finishing
@@ -283,7 +289,7 @@ class _Follower:
         message = self._message_of(step)
         return None if message is None else self._delivery(message, step, from_us)
 
-    def _delivery(self, message: Held, step: Step, from_us: int) -> _Move:
+    def _delivery(self, message: Held, step: SavedStep, from_us: int) -> _Move:
         if self._pending.first_on_link(message) is not message:
             return self._happening(message, _WANTED)
         slowest = self._way.slowest
@@ -296,7 +302,7 @@ class _Follower:
         at_us = message.possible_us(max(self._env.now + 1, from_us))
         return at_us, _WANTED, partial(self._deliver, message, step)
 
-    def _message_of(self, step: Step) -> Held | None:
+    def _message_of(self, step: SavedStep) -> Held | None:
         """Return the same message or else, once its sender has had its turn, the most similar."""
         alike = [held for held in self._pending.held if _is_for(held, step)]
         for held in alike:
@@ -352,13 +358,13 @@ class _Follower:
                 return
         self._happen(message)
 
-    def _deliver(self, message: Held, step: Step) -> None:
+    def _deliver(self, message: Held, step: SavedStep) -> None:
         if _differences(message, step):
             self._deviate(self.result.changed, step)
         self._take(step)
         self._pending.happen(message, is_repeated=step.is_repeated)
 
-    def _begin_fault(self, step: Step) -> None:
+    def _begin_fault(self, step: SavedStep) -> None:
         fault = replace(step.fault, at_us=self._env.now)
         if not self._injector.is_allowed(fault):
             self._miss(step)
@@ -372,7 +378,7 @@ class _Follower:
             longest_us = inf if self._way.is_lax else self._setting.longest_us(fault)
             self._lasting[step.peer] = fault.at_us + longest_us, end
 
-    def _end_fault(self, step: Step) -> None:
+    def _end_fault(self, step: SavedStep) -> None:
         if step not in self._turns.done_us:
             self._take(step)
         if step.peer in self._lasting:
@@ -380,11 +386,11 @@ class _Follower:
             self._faults[step.peer] = replace(fault, duration_us=self._env.now - fault.at_us)
             self._lasting.pop(step.peer)[1]()
 
-    def _miss(self, step: Step) -> None:
+    def _miss(self, step: SavedStep) -> None:
         self._deviate(self.result.missed, step)
         self._pass(step)
 
-    def _deviate(self, steps: list[Step], step: Step) -> None:
+    def _deviate(self, steps: list[SavedStep], step: SavedStep) -> None:
         steps.append(step)
         if self._way.tolerated is not None and step not in self._way.tolerated:
             self.has_given_up = True
@@ -394,11 +400,11 @@ class _Follower:
         if self._turns.is_timers_turn(timer):
             self._take(self._turns.at_node[timer.event.node][0])
 
-    def _take(self, step: Step) -> None:
+    def _take(self, step: SavedStep) -> None:
         self._pass(step)
         self._last_at[step.node], self.result.outputs[step] = step, []
 
-    def _pass(self, step: Step) -> None:
+    def _pass(self, step: SavedStep) -> None:
         if step is self._turns.left[0]:
             self._last_us, self._last_saved_us = self._env.now, step.at_us
         self._turns.remove(step, self._env.now)
@@ -434,12 +440,12 @@ class _Follower:
             yield injection(count, replace(fault, duration_us=duration_us).to_text())
 
 
-def _is_for(held: Held, step: Step) -> bool:
+def _is_for(held: Held, step: SavedStep) -> bool:
     event = held.event
     is_on_link = (event.node, event.peer, held.name) == (step.node, step.peer, step.name)
     return is_on_link and step.kind == "message"
 
 
-def _differences(message: Held, step: Step) -> int:
+def _differences(message: Held, step: SavedStep) -> int:
     """Count the fields that differ. One that has been added or removed does not count."""
     return sum(message.fields.get(name, saved) != saved for name, saved in step.fields.items())

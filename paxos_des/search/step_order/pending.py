@@ -16,7 +16,7 @@ from paxos_des.cluster.overrides import timing_overrides
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.step_order.steps import hashes_of, name_of
+from paxos_des.search.step_order.saved_steps import field_hashes, timer_label
 from paxos_des.sim.choices import Answer, Choice, ChoiceKey, ChoiceSource
 from paxos_des.sim.delays import range_of
 from paxos_des.sim.environment import Call, DeterministicEnvironment
@@ -166,7 +166,7 @@ class PendingEvents:
         place, link = (event.peer, event.node), self._link(event.peer, event.node)
         timing = self._stalled.pop((call[3].index, event.node), None)
         timing = timing or self._choices.latest.pop(("delay", place), None)
-        name, fields = type(event.content).__name__, hashes_of(event.content)
+        name, fields = type(event.content).__name__, field_hashes(event.content)
         if timing is None:
             return Held(call, event, name, fields, None, self._env.now, call[0], call[0])
         # On a datagram link, a fault or a queue may add time before the message's own delay.
@@ -183,7 +183,7 @@ class PendingEvents:
         return held
 
     def _local(self, call: Call, event: EnabledEvent) -> Held:
-        now_us, name = self._env.now, name_of(event.content) if event.kind == "timer" else ""
+        now_us, name = self._env.now, timer_label(event.content) if event.kind == "timer" else ""
         timing = self._choices.latest.pop((event.kind, (event.node,)), None)
         if timing is None:  # as for a timer whose clock has jumped
             return Held(call, event, name, {}, None, now_us, call[0], call[0])

@@ -10,16 +10,16 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.step_order.pending import DrivenEnvironment
-from paxos_des.search.step_order.setting import Setting
-from paxos_des.search.step_order.steps import (
+from paxos_des.search.step_order.saved_steps import (
     STEPS_MAX,
     Output,
-    Step,
+    SavedStep,
     StepOrder,
-    hashes_of,
-    name_of,
+    field_hashes,
+    timer_label,
     watch_outputs,
 )
+from paxos_des.search.step_order.setting import Setting
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.environment import Call
 from paxos_des.sim.event_kinds import EnabledEvent, event_of_call
@@ -53,16 +53,16 @@ class _Recorder:
     """
 
     def __init__(self, setting: Setting, cluster: Cluster, env: DrivenEnvironment) -> None:
-        self.steps: list[Step] = []
+        self.steps: list[SavedStep] = []
         self.watchdogs: set[str] = set()
         self._setting, self._cluster, self._env = setting, cluster, env
-        self._last: dict[NodeId, Step] = {}
+        self._last: dict[NodeId, SavedStep] = {}
         self._arrived: set[tuple[NodeId, int]] = set()  # the messages that are steps already
-        self._copies: dict[tuple[NodeId, int], Step] = {}  # by the index of the first copy
+        self._copies: dict[tuple[NodeId, int], SavedStep] = {}  # by the index of the first copy
         self._timers: dict[int, tuple[int, EnabledEvent]] = {}  # by order, with their times
         self._is_in_timer = False
         self._faults = deque(self._fault_times())
-        self._begun: dict[int, Step] = {}
+        self._begun: dict[int, SavedStep] = {}
         env.on_call, env.on_withdrawn = self._schedule, self._note_stopped_timer
         for name, machine in cluster.machines.items():
             machine.watch_inputs(partial(self._note_input, name))
@@ -96,18 +96,18 @@ class _Recorder:
     def _note_fault(self, at_us: int, number: int, fault: Fault) -> None:
         if at_us != fault.at_us:
             if begun := self._begun.get(number):
-                self._add(Step("end", at_us, begun.node, begun.name, begun.peer))
+                self._add(SavedStep("end", at_us, begun.node, begun.name, begun.peer))
             return
         places = self._cluster.injector().places(fault)
         if self._setting.is_step(fault, places):
             node = places[0][0] if fault.rule.aim == "node" and len(places) == 1 else ""
-            self._begun[number] = Step("fault", at_us, node, fault.to_text(), str(number))
+            self._begun[number] = SavedStep("fault", at_us, node, fault.to_text(), str(number))
             self._add(self._begun[number])
 
     def _note_event(self, event: EnabledEvent, call: Call) -> None:
         if event.kind == "timer":
             del self._timers[event.number]
-            self._add(Step("timer", call[0], event.node, name_of(event.content)))
+            self._add(SavedStep("timer", call[0], event.node, timer_label(event.content)))
         elif event.kind == "deliver":
             machine = self._cluster.machines[event.node]
             is_reset = type(event.content) is ConnectionReset
@@ -124,8 +124,8 @@ class _Recorder:
         if envelope.node == node or (node, envelope.index) in self._arrived:
             return
         self._arrived.add((node, envelope.index))
-        kind, fields = type(envelope.message).__name__, hashes_of(envelope.message)
-        step = Step("message", at_us, node, kind, envelope.node, envelope.time_us, fields)
+        kind, fields = type(envelope.message).__name__, field_hashes(envelope.message)
+        step = SavedStep("message", at_us, node, kind, envelope.node, envelope.time_us, fields)
         first = envelope.message_id if isinstance(envelope, DuplicateEvent) else envelope.index
         earlier = self._copies.setdefault((node, first), step)
         earlier.is_repeated = earlier is not step
@@ -144,11 +144,11 @@ class _Recorder:
         due_us, event = self._timers.pop(order)
         timer: Timer = event.content
         if self._is_in_timer and due_us <= self._env.now and timer.name.endswith(TIMER_SUFFIX):
-            self._add(Step("timer", self._env.now, event.node, name_of(timer)))
+            self._add(SavedStep("timer", self._env.now, event.node, timer_label(timer)))
         else:
-            self.watchdogs.add(name_of(timer))
+            self.watchdogs.add(timer_label(timer))
 
-    def _add(self, step: Step) -> None:
+    def _add(self, step: SavedStep) -> None:
         if step.node:
             disk = self._cluster.machines[step.node].disk
             step.is_writing = disk is not None and disk.batch_in_flight is not None

@@ -63,7 +63,7 @@ def checkpoints(tmp_path):
 
 def assert_found_and_twin_passes(protocol, twin, check, seeds):
     search = StepFaults(Unnamed(protocol, {}).scenario(), CHECKS)
-    tries = ((seed, comebacks.run(search, seed)) for seed in range(seeds))
+    tries = ((seed, comebacks.run_comebacks(search, seed)) for seed in range(seeds))
     seed, short = next((seed, one) for seed, one in tries if one.attempt.violation)
     found = search.repeat(short, seed)
 
@@ -103,7 +103,7 @@ def test_a_correct_protocol_passes_runs_that_its_scenario_allows(keys, checkpoin
     scenario = Unnamed(f"{checkpoints}:TWIN", keys).scenario()
     search, kinds = StepFaults(scenario, CHECKS), set()
     for seed in range(sized(ci=3, full=300)):
-        short = comebacks.run(search, seed)
+        short = comebacks.run_comebacks(search, seed)
         assert short.attempt.violation is None
         assert could_be_drawn(scenario, short.overrides)
         assert keeps_bound(scenario, scenario.nemesis, short.faults)

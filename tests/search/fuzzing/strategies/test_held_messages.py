@@ -35,7 +35,7 @@ def held_runs(scenario, count):
     """Yield runs with held messages, each with its seed and its search."""
     search = StepFaults(scenario, CHECKS)
     for number in range(count):
-        yield held_messages.run(search, number), number, search
+        yield held_messages.run_held_messages(search, number), number, search
 
 
 @pytest.mark.parametrize("bug", [FIGURE_8, OLD_VIEW], ids=lambda bug: bug.name)

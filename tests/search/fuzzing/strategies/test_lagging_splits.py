@@ -72,7 +72,7 @@ class Rewrites(Backup):
 
 def lagging_runs(protocol, **keys):
     search = StepFaults(Unnamed(protocol, keys).scenario(), CHECKS)
-    return search, [lagging_splits.run(search, seed) for seed in range(20)]
+    return search, [lagging_splits.run_lagging_splits(search, seed) for seed in range(20)]
 
 
 def faults_in(run, kind):

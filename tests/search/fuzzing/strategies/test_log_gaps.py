@@ -36,7 +36,7 @@ def test_overwriting_the_slot_after_a_gap_fails_in_runs_that_the_fix_passes(shap
     search = StepFaults(scenario_of(shape, "stops"), CHECKS)
     correct, seeds, found = scenario_of(shape).params, sized(ci=8, full=200), 0
     for number in range(seeds):
-        short = log_gaps.run(search, number)
+        short = log_gaps.run_log_gaps(search, number)
         assert could_be_drawn(short.scenario, short.overrides)
         if short.attempt.violation:
             found += search.repeat(short, number).verdict == "violated"

@@ -89,7 +89,7 @@ def search_of(protocol, **keys):
 
 def failures_of(search, count):
     for number in range(count):
-        short = old_answers.run(search, number)
+        short = old_answers.run_old_answers(search, number)
         if short.attempt.violation:
             found = search.repeat(short, number)
             assert found.violation.time_us == short.attempt.violation.time_us
@@ -125,7 +125,7 @@ def test_a_correct_protocol_passes_runs_that_its_scenario_allows(keys):
     scenario = Unnamed(Counter, keys).scenario()
     search, kinds = StepFaults(scenario, CHECKS), set()
     for number in range(sized(ci=10, full=500)):
-        short = old_answers.run(search, number)
+        short = old_answers.run_old_answers(search, number)
         assert short.attempt.violation is None
         assert could_be_drawn(scenario, short.overrides)
         assert keeps_bound(scenario, scenario.nemesis, short.faults)

@@ -32,8 +32,10 @@ def shifted_runs():
     def generate(scenario, seeds):
         search = StepFaults(scenario, CHECKS)
         for number in range(seeds):
-            if "shifting quorums" in planned_kinds(scenario) and shifting_quorums.target(search):
-                yield number, shifting_quorums.run(search, number)
+            if "shifting quorums" in planned_kinds(
+                scenario
+            ) and shifting_quorums.shifting_quorums_target(search):
+                yield number, shifting_quorums.run_shifting_quorums(search, number)
             else:
                 quick_run(search, number)
 

@@ -186,7 +186,7 @@ def split_runs(protocol, keys, count):
     for number in range(4):
         quick_run(search, number)
     for number in range(count):
-        short = split_writes.run(search, number)
+        short = split_writes.run_split_writes(search, number)
         yield short, partial(search.repeat, short, number)
 
 

@@ -37,7 +37,7 @@ class Output(msgspec.Struct, array_like=True, frozen=True):
     content: int | None  # a hash; None if it depends on the time
 
 
-class Step(msgspec.Struct, array_like=True, eq=False):
+class SavedStep(msgspec.Struct, array_like=True, eq=False):
     """A node gets a message, its timer fires, or a fault begins or ends.
 
     Losses and delays are not steps: a message that no step lists is not delivered.
@@ -76,12 +76,12 @@ class Step(msgspec.Struct, array_like=True, eq=False):
 class StepOrder(msgspec.Struct):
     """All steps of a failing run, in order."""
 
-    steps: Annotated[list[Step], Meta(min_length=1, max_length=STEPS_MAX)]
+    steps: Annotated[list[SavedStep], Meta(min_length=1, max_length=STEPS_MAX)]
     types: list[str]  # of all messages that were sent, so any other type has been added since
     watchdogs: list[str]  # the timers that were stopped or set again before they fired
 
 
-def hashes_of(message: object) -> dict[str, int]:
+def field_hashes(message: object) -> dict[str, int]:
     return {name: _hash(to_json(part)) for name, part in message_fields(message).items()}
 
 
@@ -90,7 +90,7 @@ def _hash(content: object) -> int:
     return zlib.crc32(msgspec.json.encode(content)) & 0xFFFF
 
 
-def name_of(timer: Timer) -> str:
+def timer_label(timer: Timer) -> str:
     return timer.name if timer.slot is None else f"{timer.name} {timer.slot}"
 
 
@@ -98,7 +98,7 @@ def watch_outputs(trace: Trace, note: Callable[[NodeId, Output], object]) -> Non
     """Call a function with each output of a run, and its node."""
 
     def on_send(event: SendEvent) -> None:
-        content = _hash(hashes_of(event.message))
+        content = _hash(field_hashes(event.message))
         note(event.node, Output("sends", type(event.message).__name__, content))
 
     def on_learn(event: LearnEvent) -> None:
