@@ -33,7 +33,6 @@ nav:
       - Check linearizability and liveness: nodes.md
       - Scenarios and fault injection: scenarios-and-faults.md
       - Test a library: libraries.md
-      - Fix a bug in the built-in Paxos: paxos-tutorial.md
       - Modify Paxos: variants.md
       - Fuzzing: fuzzing.md
       - Write an adversary: adversary.md
