@@ -13,7 +13,7 @@ pytestmark = [
     pytest.mark.compare,
     pytest.mark.unbudgeted("release"),
     pytest.mark.usefixtures("project"),
-    in_projects("a2e2134c"),
+    in_projects("f52e58ec"),
 ]
 CORRECTED = []
 """The digests of runs that were wrong. The changelog must name each correction."""
@@ -29,7 +29,7 @@ def test_a_scenario_and_a_seed_keep_their_digest():
 
     changed = [row for row in rows if not run_of(row).digest.startswith(row["digest"])]
 
-    assert len(rows) == 105
+    assert len(rows) == 107
     assert [row["digest"] for row in changed] == CORRECTED
 
 

@@ -24,7 +24,7 @@ pytestmark = [
     pytest.mark.usefixtures("project", "no_fresh_process"),
     pytest.mark.filterwarnings("ignore::UserWarning"),
 ]
-RELEASES = ("a7d64a43", "a2e2134c")
+RELEASES = ("a7d64a43", "a2e2134c", "f52e58ec")
 
 
 def sweep_projects(*protocols):

@@ -31,9 +31,9 @@ pytestmark = [
 ]
 LAYOUTS = ("one-file", "two-files", "package", "variant", "hosted")
 WITHOUT_HASHES = "66b47dc7"
-WITH_TODAYS_RULES = ("a2e2134c", "a7d64a43")
+WITH_TODAYS_RULES = ("f52e58ec", "a2e2134c", "a7d64a43")
 WITH_HASHES = (*WITH_TODAYS_RULES, "92f9d0a2", "9f4b1259", "8d1b551b", "9c2dc33c")
-LATEST = "a2e2134c-reach-one-file"
+LATEST = "f52e58ec-reach-one-file"
 
 
 def reach_projects(*releases):
@@ -254,9 +254,12 @@ def test_the_failure_of_a_mutant_passes_with_the_correct_protocol():
     ("project", "folder", "code"),
     [
         pytest.param("a7d64a43", "starter", "forgetful.py", marks=pytest.mark.quality),
-        ("a2e2134c", "starter", "forgetful.py"),
-        ("a2e2134c", "liveness", "no_failover.py"),
-        ("a2e2134c", "adversary", "lowest.py"),
+        pytest.param("a2e2134c", "starter", "forgetful.py", marks=pytest.mark.quality),
+        pytest.param("a2e2134c", "liveness", "no_failover.py", marks=pytest.mark.quality),
+        pytest.param("a2e2134c", "adversary", "lowest.py", marks=pytest.mark.quality),
+        ("f52e58ec", "starter", "forgetful.py"),
+        ("f52e58ec", "liveness", "no_failover.py"),
+        ("f52e58ec", "adversary", "lowest.py"),
     ],
     indirect=["project"],
 )

@@ -1,0 +1,41 @@
+"""Lost writes that 0.15 saved keep their verdict, although it had other rules for finding them.
+
+The server in the projects `*-lost-*` replies before it logs a write. In `lost.jsonl`, it crashes in
+between. `kept.jsonl` has no fault, and ends before the last writes are logged.
+"""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+from shell import in_process
+from stored_projects import in_projects
+
+from paxos_des.search import replay_failure
+from paxos_des.search.fixes import verdict
+
+pytestmark = [
+    pytest.mark.unbudgeted("release"),
+    pytest.mark.usefixtures("project", "no_fresh_process"),
+    pytest.mark.filterwarnings("ignore::UserWarning"),
+    in_projects("f52e58ec-lost-puts", "f52e58ec-lost-deposits"),
+]
+
+
+def verdict_of_trace(file):
+    printed = in_process("check", file, "--trust", "--json")[1]
+    return json.loads(printed)["verdicts"]["lost-write"]
+
+
+def test_a_trace_with_a_lost_write_is_still_violated():
+    assert verdict_of_trace("lost.jsonl") == "violated"
+
+
+def test_a_lost_write_passes_after_its_fix(monkeypatch):
+    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", verdict.SIMILAR_EVENTS // 40)
+    file = Path("batches.py")
+    code = re.sub(".*# the bug\n", "", file.read_text(encoding="utf-8"))
+    file.write_text(code, encoding="utf-8")
+
+    assert replay_failure("failure.json").verdict == "ok"
