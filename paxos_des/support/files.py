@@ -27,7 +27,7 @@ from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
 FAILURE_VERSION = 8
-"""CHANGELOG.md says what each version adds."""
+"""docs/reference/old-files.md says what each version adds."""
 
 _PATH_LENGTH_MAX = 80
 _KEYS_PER_LINE = 8

@@ -307,7 +307,7 @@ def test_a_write_is_lost_whatever_its_name_and_its_acknowledgement_are():
 
 def test_an_operation_that_may_be_a_write_is_reported_as_unchecked():
     with pytest.warns(LostWriteWarning, match="not checked for 'increment'"):
-        assert simulate(scenario(Increments, grace_period="2s")).ok
+        assert simulate(scenario(Increments, grace_period="2s")).verdict == "unknown"
 
 
 @pytest.mark.sampled(every=2)

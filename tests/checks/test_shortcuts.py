@@ -170,3 +170,100 @@ def test_a_search_is_unknown_if_a_few_runs_may_have_lost_a_write():
 
     assert 0 < report.unknown < report.schedules / 2
     assert report.verdict == "unknown"
+
+
+class DropsEveryThird(Server):
+    """Loses writes even without faults."""
+
+    @staticmethod
+    def operations(random, _client, _number):
+        return "put", random.choice("xy"), random.randrange(10)
+
+    def shortcut(self, request):
+        return request.number % 3 == 1 and "ok"
+
+    def reply(self, request, _result):
+        super().reply(request, "ok")
+
+
+class SkipsKnownMembers(DropsEveryThird):
+    @staticmethod
+    def operations(_random, _client, number):
+        return "add", number // 2
+
+    def shortcut(self, request):
+        return any(one.operation == request.operation for one in self.log) and "ok"
+
+
+@pytest.mark.parametrize(
+    ("protocol", "verdict"), [(DropsEveryThird, "violated"), (SkipsKnownMembers, "unknown")]
+)
+def test_a_skip_with_the_usual_acknowledgement_does_not_pass(protocol, verdict):
+    assert simulate(scenario(protocol, clients=1, requests=12)).verdict == verdict
+
+
+STOCK = 450  # more than any run without faults buys
+
+
+class Shop(Server):
+    operations = (("buy",),)
+
+    @staticmethod
+    def model(sold, _operation):
+        return (sold, "sold out") if sold == STOCK else ((sold or 0) + 1, "ok")
+
+    def on_request(self, request):
+        if len(self.log) < STOCK:
+            self.log.append(request)
+            self.learned(len(self.log) - 1, request)
+            self.reply(request, "ok")
+        else:
+            self.reply(request, "sold out")
+
+
+def test_a_request_that_changes_nothing_in_the_model_may_skip_the_log():
+    run = simulate(scenario(Shop, clients=1, requests=STOCK + 3, think_max="0us"))
+
+    assert run.stats.answered == STOCK + 3
+    assert run.verdict == "ok"
+
+
+class Coordinator(Node):
+    """Has a slot for each transaction, and aborts the one that a crash has interrupted."""
+
+    params = {"is_hasty": False, "says": "commit"}  # noqa: RUF012
+
+    def on_start(self):
+        if slot := self.storage.pop("open", None):
+            self.learned(slot, "abort")
+            self.storage[slot] = "abort"
+
+    def on_request(self, request):
+        slot = f"{request.client}/{request.number}"
+        if slot in self.storage:
+            self.reply(request, self.storage[slot])
+            return
+        self.storage["open"] = slot
+        self.set_timer(request, 0.01)
+        if self.params["is_hasty"]:
+            self.reply(request, self.params["says"])
+
+    def on_timer(self, request):
+        self.learned(self.storage.pop("open"), "commit")
+        self.reply(request, "commit")
+
+
+@pytest.mark.parametrize(
+    ("params", "verdict"),
+    [({}, "ok"), ({"is_hasty": True}, "violated"), ({"is_hasty": True, "says": "seen"}, "ok")],
+)
+def test_a_reply_must_not_contradict_the_decision_of_its_request(params, verdict, tmp_path):
+    keys = {"clients": 1, "requests": 8, "think_min": "20ms", "params": params}
+    crash = [{"at": "5ms", "crash": "node-0", "duration": "5ms"}]
+    run = simulate(scenario(Coordinator, faults=crash, **keys))
+    run.trace.save(tmp_path / "trace.jsonl")
+
+    checked = json.loads(in_process("check", str(tmp_path / "trace.jsonl"), "--json")[1])
+
+    assert "abort" in run.logs[None]["node-0"].values()
+    assert run.verdict == checked["verdict"] == verdict

@@ -24,6 +24,9 @@ BODIES = {
     "greets": "def on_start(self): self.send(self.peers, 'hello')",
     "waits": "def on_timer(self, name): pass",
     "notes": "def on_request(self, request): self.monitor = self.reply(request)",
+    "sends": "def on_request(self, request): self.reply(request, self.send(self.peers, 1))",
+    "echoes": "def on_message(self, sender, message): self.send(sender, message)",
+    "calls": "def on_start(self): self.send(self.peers, 1)\n    on_message = lambda *_: None",
     "fails": "def on_start(self): assert len(self.nodes) == 3",
 }
 NUMBERS = count()
@@ -113,6 +116,11 @@ def test_the_refusal_of_two_variants_names_one_that_works(is_beside):
         (PAXOS, "Leader", "acceptor=Acceptor leader=Leader"),
         ("Voter votes, Chief leads", "Chief", "voter=Voter chief=Chief"),
         ("Acceptor helps, Leader serves", "Leader", "node=Leader"),
+        ("Hand helps, Boss sends", "Boss", "hand=Hand boss=Boss"),
+        ("Hand echoes, Boss calls", "Boss", "hand=Hand boss=Boss"),
+        ("Hand learns, Boss calls", "Hand", "hand=Hand boss=Boss"),
+        ("Hand learns, Boss calls", "Boss", "hand=Hand boss=Boss"),
+        ("Idle waits, Boss calls", "Idle", "node=Idle"),
         ("Boss asks, Worker helps", "Boss", "boss=Boss worker=Worker"),
         ("Boss asks, Worker helps", "Worker", "boss=Boss worker=Worker"),
         ("Boss asks, Worker helps, Mine(Boss) asks", "Mine", "boss=Mine worker=Worker"),
@@ -180,6 +188,10 @@ def test_an_imported_protocol_does_not_hide_the_variant_in_a_file():
     file = write("Mine(Worker) helps", imports=original)
 
     assert classes_of(Scenario(protocol=file)) == "top=Boss hand=Mine"
+
+
+def test_two_whole_protocols_in_a_file_do_not_run_as_one_cluster():
+    assert_refuses("name one", in_process("run", write("Raft serves, Zab serves")))
 
 
 def test_a_dict_draws_in_a_helper_but_not_a_class_that_needs_no_other():
