@@ -40,8 +40,8 @@ class OrderEvidence:
     def describe(self) -> str:
         if self.needs_other_timing:
             return (
-                "Only timing prevents the bug: the saved steps still lead to it if timers or "
-                "messages are later than the scenario allows"
+                "Only timing prevents the bug in these runs: the saved steps still lead to it if "
+                "timers or messages are later than the scenario allows"
             )
         if self.difference is None:
             return f"All {self.steps:,} saved steps send and learn the same as before"
