@@ -32,6 +32,10 @@ def test_a_trace_with_a_lost_write_is_still_violated():
     assert verdict_of_trace("lost.jsonl") == "violated"
 
 
+def test_a_trace_that_ends_before_its_writes_are_logged_is_still_ok():
+    assert verdict_of_trace("kept.jsonl") == "ok"
+
+
 def test_a_lost_write_passes_after_its_fix(monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", verdict.SIMILAR_EVENTS // 40)
     file = Path("batches.py")
