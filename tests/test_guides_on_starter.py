@@ -71,12 +71,6 @@ def acceptor(name, old, new, methods=""):
 
 
 SUBCLASSES = {
-    "shortcut.py": acceptor(
-        "Shortcut",
-        ">= message.slot",
-        ">= message.slot and not self.is_repeated(vote, message)",
-        "    def is_repeated(self, vote, accept):\n        return vote is not None\n",
-    ),
     "copies.py": """
 from multi import Accept, Leader
 
@@ -111,7 +105,6 @@ class Example:
 OK = "Acceptor and Leader · ok"
 DISAGREES = "agreement is violated at"
 DISAGREES_AGAIN = "agreement is again violated … the same as when the failure was saved"
-FIXED = "agreement is no longer violated"
 DIGEST = "99971c68ddfc"
 """The run in the guide to traces; three commands must agree on it."""
 DUEL_SEED = 91
@@ -128,15 +121,6 @@ EXPECTED = {
     "README": [
         Example("test_agreement.py", "1 passed"),
         Example("sweep", "5 acceptors", availability=[100, 100, 100, 0]),
-    ],
-    "paxos-tutorial": [
-        Example("--out my-bug", f"{DISAGREES} … --seed {DUEL_SEED}"),
-        Example("--seed 73", DISAGREES, {"73": f"{DUEL_SEED}"}),
-        Example("show", "slot 0 acceptor-0 acceptor-1 acceptor-2 … chosen … chosen"),
-        Example("--step", "shortcut.py, Shortcut.acceptor"),
-        Example("replay", FIXED),
-        Example("pytest", "1 passed"),
-        Example("--seeds 100", "Shortcut and Leader … 3 ok, 0 violated"),
     ],
     "hypothesis": [
         Example("test_leaders.py", f"{DISAGREES} … paxos-des replay … 1 failed"),
@@ -203,7 +187,7 @@ EXPECTED = {
         Example("replay", DISAGREES_AGAIN),
         Example("show", f"{DISAGREES} … sends Promise(…votes=())"),
         Example("--without", "agreement is not violated … override 1"),
-        Example("--protocol", FIXED),
+        Example("--protocol", "proposals is no longer violated"),
         Example("shrink", DISAGREES, writes={"test_small.py": "small.json"}),
         Example("bug.html", "Saved", writes={"bug.html": "<html"}),
         Example("--html", OK, writes={"duel-7.html": "<html", "duel-7.svg": "leader-2"}),

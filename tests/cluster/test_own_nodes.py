@@ -238,14 +238,10 @@ def test_a_saved_trace_gets_the_verdicts_of_its_run(tmp_path: Path) -> None:
     for protocol in (Counter, Waits, TooMany):
         run = run_of(protocol)
         run.trace.save(tmp_path / "run.jsonl")
-        code, printed, _ = in_process("check", str(tmp_path / "run.jsonl"))
+        code, printed, _ = in_process("check", str(tmp_path / "run.jsonl"), "--json")
 
         assert code == int(run.verdict == "violated")
-        for name, verdict in run.verdicts.items():
-            row = next(
-                line for line in printed.splitlines() if name in line.split(", ") or name in line
-            )
-            assert row.startswith(verdict), (name, printed)
+        assert json.loads(printed)["verdicts"] == run.verdicts
 
 
 def at_most_two(nodes: list[Any]) -> None:

@@ -269,8 +269,9 @@ def test_a_violation_at_the_start_is_saved_and_shrunk_without_a_long_run(protoco
 
     monkeypatch.setattr(Simulation, "finish", noting_finish)
     monkeypatch.setattr(Worker, "why_not_reproducible", lambda *_: None)
+    monkeypatch.setattr("paxos_des.search.profile._period_us", lambda *_: 0)  # it takes longer
 
-    (bug,) = fuzz(protocol=protocol, seeds=3, time_scale=1).bugs  # measuring takes longer
+    (bug,) = fuzz(protocol=protocol, seeds=3).bugs
 
     assert (bug.failure.schedule, bug.count) == ((), 3)
     assert max(ends_us) < 1_000_000
