@@ -13,11 +13,11 @@ EXCEPTIONS = {
     "experiments/children.py",  # shares the package's pool, which is silent after Ctrl-C
     # These measure inner parts of the package.
     "experiments/bench/reading.py",
-    "experiments/detection/kinds.py",
     "experiments/detection/proofs.py",
     "experiments/detection/run.py",
     "experiments/detection/search.py",
     "experiments/detection/versions.py",
+    "experiments/planted/guilty.py",
     "experiments/shrinking/run.py",
     "experiments/strategies/run.py",
 }

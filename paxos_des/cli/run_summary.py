@@ -23,7 +23,7 @@ def print_failure(run: Run, show: Callable[..., str] | None) -> None:
     """Print the summary of a failing run, or else the trace entries that prove its violations.
     `show` makes the command that shows this run, with further options.
     """
-    first = run.first_violation
+    first = next(iter(run.violations), None)  # with its trace entries
     told = _summary(run)
     if first is None or told is None or told.story is None:
         print_violations(run.violations)

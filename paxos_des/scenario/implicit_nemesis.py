@@ -6,6 +6,7 @@ fault, because the restart would cancel that fault.
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_keys import WHOLE_NEMESIS
 from paxos_des.scenario.validate import endless_faults
 
 
@@ -22,6 +23,16 @@ def keeping_nodes_down(scenario: Scenario) -> Scenario:
     except ScenarioError:  # a liveness deadline needs those nodes; the run warns that they return
         return scenario
     return sparing if _may_have_stopped_nodes(sparing, healed_us) else scenario
+
+
+def sparing_faults(scenario: Scenario) -> Scenario:
+    """Keep the nemesis of the preset from undoing the faults that a user has set."""
+    is_users = scenario.sets_nemesis("ends") or WHOLE_NEMESIS in scenario.given_keys
+    if scenario.nemesis is None or is_users:
+        return scenario
+    if not (scenario.has_outages or scenario.clocks):
+        return scenario
+    return scenario.derive(**{"nemesis.ends": "own"})
 
 
 def _may_have_stopped_nodes(scenario: Scenario, at_us: int) -> bool:

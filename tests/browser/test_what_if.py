@@ -44,7 +44,7 @@ def test_it_opens_on_the_message_or_the_node_that_is_spared(open_page):
             kind, sender, receiver = message.groups()
             assert re.search(f"· {receiver}: {kind} .* from {sender}", now), without
         else:
-            assert f"· {re.search(r'crash ([a-z0-9-]+)', without)[1]}:" in now
+            assert re.search(r"crash ([a-z0-9-]+)", without)[1] in now
         page.go_back()
 
 

@@ -267,3 +267,17 @@ def test_a_reply_must_not_contradict_the_decision_of_its_request(params, verdict
 
     assert "abort" in run.logs[None]["node-0"].values()
     assert run.verdict == checked["verdict"] == verdict
+
+
+class DecidesOnce(Node):
+    def on_request(self, request):
+        self.learned(0, "first")
+        self.reply(request)
+
+
+def test_a_single_decision_that_is_learned_again_is_no_log():
+    leaves = [{"at": "5ms", "leave": "node-0", "state": "crash"}]
+    run = simulate(scenario(DecidesOnce, nodes=3, clients=1, requests=12, faults=leaves))
+
+    assert run.stats.answered >= 12
+    assert run.verdict == "ok"

@@ -192,8 +192,8 @@ def test_rules_that_need_promises_are_not_checked_without_them():
     assert [verdicts[name] for name in VOTING_CHECKS] == ["ok", "ok", "not checked", "not checked"]
 
 
-def test_a_protocol_without_reports_lists_only_the_rules_that_were_asked_for():
-    assert play((0, (0, "x"))).verdicts.keys().isdisjoint(VOTING_CHECKS)
+def test_the_rules_are_not_checked_for_a_protocol_without_reports():
+    assert {play((0, (0, "x"))).verdicts[name] for name in VOTING_CHECKS} == {"not checked"}
     assert play((0, (0, "x")), checks=["promises"]).verdicts["promises"] == "not checked"
 
 

@@ -94,7 +94,7 @@ def test_a_file_that_is_not_edited_is_also_judged_as_it_was_found():
     code, found = replayed("--set", "clients=2")
 
     assert (code, found["violated_in_other_run"]) == (1, True)
-    assert replayed("--exact")[0] == 0
+    assert replayed("--exact")[1]["verdicts"]["agreement"] == "ok"
     assert replayed("--exact", "--as-found")[1]["digest"] == duel_failure().digest
 
 

@@ -6,6 +6,7 @@ from functools import cache
 from typing import Any
 
 import pytest
+from msgspec import structs
 
 from paxos_des import Scenario
 from paxos_des.checks.check import Violation
@@ -71,7 +72,7 @@ def summary(report: FuzzReport) -> dict[str, Any]:
         "unknown": report.unknown,
         "behaviours": (report.behaviours, report.once),
         "bugs": [
-            (bug.report, bug.failure.schedule, bug.count)
+            (structs.replace(bug.report, stem=None), bug.failure.schedule, bug.count)
             for bug in report.bugs
         ],
         "not_shrunk": report.not_shrunk,

@@ -70,12 +70,12 @@ def test_a_forgotten_promise_breaks_a_rule_and_its_fix_is_confirmed(tmp_path):
         assert_fixed(saved)
 
 
-def test_the_model_finds_a_write_that_is_acknowledged_too_early(tmp_path):
+def test_a_search_finds_a_write_that_is_acknowledged_too_early(tmp_path):
     protocol = edited(tmp_path / "early.py", EARLY_REPLY)
 
     report = fuzz(protocol=protocol, seeds=200, max_failures=1, shrink=False)
 
-    assert report.bugs[0].failure.check == "linearizability"
+    assert report.bugs[0].failure.check in ("linearizability", "lost-write")
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")

@@ -142,7 +142,7 @@ def test_what_a_node_does_after_the_end_is_not_in_the_run(capsys):
         raise ValueError
 
     run = simulate(hosting(main))
-    assert (run.verdict, len(run.leader_histories["node-0"])) == ("ok", 0)
+    assert (run.violations, len(run.leader_histories["node-0"])) == ((), 0)
     assert capsys.readouterr() == ("", "")
 
 

@@ -94,7 +94,7 @@ def test_a_gap_in_some_seeds_ends_a_sweep():
     from paxos_des.sweep import sweep  # noqa: PLC0415 - it imports pandas
 
     with pytest.raises(NotSimulatedError, match=LINE):
-        sweep({"delay": ["1ms"]}, SLEEPS, replications=10)
+        sweep({"delay": ["1ms"]}, SLEEPS, max_in_flight="all", replications=10)
 
 
 def test_commands_name_the_gap_of_a_failure_or_trace(tmp_path, monkeypatch):

@@ -380,14 +380,19 @@ def test_a_check_with_nothing_to_compare_is_not_checked(define, statement, check
 
 @pytest.mark.parametrize(
     ("statement", "verdict"),
-    [("if BUG: self.learned(0, 1)", "ok"), ("if not BUG: self.learned(0, 1)", None), ("", None)],
+    [
+        ("if BUG: self.learned(0, 1)", "ok"),
+        ("if not BUG: self.learned(0, 1)", "unknown"),
+        ("", "not checked"),
+    ],
 )
-def test_only_the_run_says_whether_a_protocol_without_clients_decides(define, statement, verdict):
+def test_a_protocol_without_clients_must_decide_only_if_it_can(define, statement, verdict):
     source = f"class Member(Logic):\n invariants = [intact]\n def on_start(self):\n  {statement}"
 
     run = simulate(Scenario(protocol=define(source + "\n  pass")))
 
-    assert (run.verdict, run.verdicts.get("something-chosen")) == ("ok", verdict)
+    assert run.verdicts["something-chosen"] == verdict
+    assert run.verdict == ("unknown" if verdict == "unknown" else "ok")
 
 
 def test_a_name_that_our_module_lacks_is_the_users_mistake(define):

@@ -20,6 +20,7 @@ from paxos_des.search import fuzz
 from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.fuzzing import untried
 from paxos_des.search.fuzzing.default_search import Unnamed
+from paxos_des.search.fuzzing.strategies.lasting_share import lasting_scenario
 from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario, fitter_around
 from paxos_des.testing import assert_safe, runs, strategies
 
@@ -29,13 +30,13 @@ def spy(owner, name):
 
 
 @pytest.mark.parametrize("keys", [{}, {"acceptors": 5, "failed_acceptors": 5, "requests": 2}])
-def test_advice_after_a_search_of_paxos_generates_no_scenario(keys):
+def test_advice_after_a_search_of_paxos_generates_few_scenarios(keys):
     report = fuzz(seeds=1, **keys)
 
     with spy(Fitter, "_make") as make:
-        (sentence,) = report.not_tried
+        sentence, *_ = report.not_tried
 
-    assert not make.called
+    assert make.call_count <= 20 * len(keys)  # the simplest one, for some subsets of the keys
     assert ("without setting requests, acceptors and failed" in sentence) == bool(keys)
 
 
@@ -50,7 +51,8 @@ def test_more_generated_scenarios_allow_no_further_situation(protocol, monkeypat
 
     with_few = advice()
     fitter = fitter_around(Unnamed(protocol, {}).scenario())
-    many = (draw_scenario(fitter, seed) for seed in range(100))
+    many = [draw_scenario(fitter, seed) for seed in range(100)]
+    many += filter(None, [lasting_scenario(Unnamed(protocol, {}).scenario())])
     monkeypatch.setattr(untried, "_scenarios_of_search", lambda *_, **__: many)
 
     assert with_few == advice()

@@ -106,8 +106,7 @@ def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
         replayed = verdict.replay_failure(fix)
 
     again = [simulate(one.scenario, seed=one.seed, schedule=one.overrides) for one in made]
-    raises_when_calm = flaw == "raises" and not odds  # in the long run that explains the replies
-    if not (raises_when_calm or any(one.violations for one in again)):
+    if not any(one.violations for one in again):
         assert replayed.verdict == "ok"
     else:
         assert replayed.verdict == ("violated" if bug == flaw != "raises" else "unknown")

@@ -129,8 +129,9 @@ def test_the_commands_for_a_saved_run_open_it_wherever_it_is(choices, file):
 
     assert [json.loads(elsewhere.stdout)["digest"]] == ran.rows("digest")
     commands = [command for _, command in ran.printed_commands()]
-    assert [one.words[0] for one in commands] == ["show", "shrink"]
-    assert all(one.code == 0 and "is violated" in one.text for one in commands)
+    assert [one.words[0] for one in commands[-2:]] == ["show", "shrink"]
+    assert all(one.code == 0 for one in commands)  # the summary has printed the others
+    assert all("is violated" in one.text for one in commands[-2:])
 
 
 @pytest.mark.parametrize(

@@ -90,6 +90,7 @@ def test_a_point_records_that_it_resets_a_key():
 
     assert point["changes"] == {
         "failed_at": "0us",
+        "client_pool": "on",
         "client_routing": "sticky",
         "warm_start": "on",
     }

@@ -90,7 +90,7 @@ def main():
             super().on_request(request)
 
     def verdicts(protocol=Made, **where):
-        scenario = Scenario(protocol=protocol, requests=3, grace_period="1s")
+        scenario = Scenario(protocol=protocol, requests=3, max_in_flight="all", grace_period="1s")
         vary = {"drop": [0, 0.1]}
         here, there = (sweep(vary, scenario, replications=2, **one) for one in ({}, where))
         assert_frame_equal(here.drop(columns="failure"), there.drop(columns="failure"))

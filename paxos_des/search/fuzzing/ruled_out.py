@@ -8,6 +8,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.default_search import Unnamed, as_fuzzed, planned_kinds
 from paxos_des.search.fuzzing.strategies import DEFAULT
+from paxos_des.search.fuzzing.strategies.many_scenarios import DRAWN
 from paxos_des.sim.link_words import join_names
 from paxos_des.support.diagnostics import reporting
 
@@ -24,7 +25,7 @@ def ruled_out_kinds(scenario: Scenario) -> dict[str, list[str]]:
     """
     values = scenario.given_values() | {"protocol": scenario.protocol}
     keys = [key for key in values if key not in ("protocol", _NAMED)]
-    if not keys and scenario.name == scenario.definition.preset:
+    if not keys and scenario.name in (scenario.definition.preset, DRAWN):
         return {}
 
     @cache

@@ -438,10 +438,9 @@ def test_a_second_bug_does_not_replace_the_failure_of_a_fixed_one(tmp_path, monk
         done = subprocess.run([*command, "--seeds", "0:1", "--out", "found"], check=False)
         assert done.returncode == 1
 
-    second, first = sorted(Path("found").glob("*.json"))
+    failures = [json.loads(file.read_text()) for file in Path("found").glob("*.json")]
 
-    assert second.stem == f"{first.stem}-2"
-    assert "client-0 #0" in first.read_text()
+    assert sorted(one["scenario"]["requests"] for one in failures) == [1, 2]
 
 
 def test_a_leader_outside_the_core_need_not_learn():

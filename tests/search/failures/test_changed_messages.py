@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 from shell import in_process
 
+from paxos_des.search.fixes.ordered_runs import InOrder
+
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
 PROTOCOL = """
@@ -169,7 +171,9 @@ def test_a_renamed_message_is_no_fix_but_one_that_is_not_needed_any_more_is(
         "paxos_des.search.fixes.verdict.SIMILAR_EVENTS", 0
     )  # they would find it, too
 
-    code, said = replay(renamed)
+    assert replay(renamed)[0] == 1
+    monkeypatch.setattr("paxos_des.search.fixes.verdict.find_in_order", lambda *_: InOrder())
+    code, said = replay(renamed)  # as for a file without an order
     assert code == 1
     assert "messages of other types" in " ".join(said.split())
     assert replay({'if self.name == "node-1":': "if False:"})[0] == 0

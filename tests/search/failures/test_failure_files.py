@@ -71,9 +71,9 @@ def test_a_file_reads_as_the_interface_says(file: Path) -> None:
 
     assert list(found) == [
         "format", "version", "scenario", "protocol", "violation", "schedule", "digest", "found",
-        "checksum",
+        "order", "checksum",
     ]  # fmt: skip
-    assert (found["format"], found["version"]) == ("paxos-des-failure", 7)
+    assert (found["format"], found["version"]) == ("paxos-des-failure", 8)
     assert (found["protocol"], found["violation"]["check"]) == ("accept-below-promise", "agreement")
     assert list(found["schedule"][4]) == ["key", "answer", "number", "says"]
     assert found["schedule"][4]["says"] == (
@@ -165,9 +165,9 @@ KEY = ("schedule", 2, "key")
 REFUSED: tuple[tuple[str, Edit], ...] = (
     ("format: expected 'paxos-des-failure', got 'paxos-des-other'",
      put("format", value="paxos-des-other")),
-    ("version: expected 1 to 7, got 8 (written by a later version", put("version", value=8)),
-    ("version: expected 1 to 7, got 0", put("version", value=0)),
-    ("version: expected 1 to 7, got True", put("version", value=True)),
+    ("version: expected 1 to 8, got 9 (written by a later version", put("version", value=9)),
+    ("version: expected 1 to 8, got 0", put("version", value=0)),
+    ("version: expected 1 to 8, got True", put("version", value=True)),
     *((f"missing required field {key}", without(key))
       for key in ("scenario", "protocol", "violation", "schedule", "digest")),
     ("did you mean 'accept-below-promise'?", unregistered),

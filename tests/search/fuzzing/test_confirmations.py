@@ -7,7 +7,7 @@ import pytest
 
 from paxos_des import Node, NotSimulatedError, Scenario
 from paxos_des.search import fuzz
-from paxos_des.search.fuzzing import stalls
+from paxos_des.search.fuzzing import confirmations
 from paxos_des.search.fuzzing.patience import recovers
 from paxos_des.support import time_limit
 
@@ -57,14 +57,14 @@ def counts(report):
 )
 def test_a_finished_confirmation_is_not_repeated(sleep_s, expected, tmp_path, monkeypatch):
     first = search(sleep_s, folder=tmp_path)
-    monkeypatch.setattr(stalls, "recovers", lambda *_: pytest.fail("confirmed again"))
+    monkeypatch.setattr(confirmations, "recovers", lambda *_: pytest.fail("confirmed again"))
 
     assert counts(first) == counts(search(sleep_s, folder=tmp_path)) == expected
 
 
 def test_a_stall_is_announced_before_it_is_confirmed(monkeypatch):
     told, told_before = [], []
-    monkeypatch.setattr(stalls, "recovers", lambda *_: told_before.extend(told))
+    monkeypatch.setattr(confirmations, "recovers", lambda *_: told_before.extend(told))
 
     search(NEVER_S, tell=told.append)
 

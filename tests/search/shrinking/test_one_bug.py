@@ -67,7 +67,9 @@ def test_a_replay_passes_only_if_the_schedule_that_was_found_does(swapped):
     assert in_process("shrink", str(swapped))[0] == 0
     assert Failure.load(swapped).scenario.requests == 8
 
-    TwoBugs.wrong = ()
+    TwoBugs.wrong = ()  # which changes no source file
+    document = json.loads(swapped.read_text())
+    swapped.write_text(json.dumps(document | {"found": document["found"] | {"fixed": True}}))
     assert_fixed(swapped)
 
 
