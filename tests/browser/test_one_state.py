@@ -28,10 +28,10 @@ LOOKS = (
     {"viewport": {"width": 700, "height": 800}, "color_scheme": "dark"},
 )
 KEYS = ("ArrowRight", "ArrowRight", "ArrowLeft", "ArrowDown", "Home", "End", "Escape")
+BUTTONS = "#first, #back, #next, #first-broken"
 CLICKED = (
     "#steps .step", "#steps .step", "#rows .event", "#rows .fold button", "#debugger a",
-    "#steps .link", "#original", "#first, #back, #next, #first-broken", "#map",
-    "#charts [data-axis]",
+    "#steps .link", "#original", BUTTONS, "#map", "#charts [data-axis]",
 )  # fmt: skip
 PLACE_TO_CLICK = """([selector, which, x, y]) => {
   const found = [...document.querySelectorAll(selector)].filter((one) => one.checkVisibility());
@@ -65,6 +65,8 @@ def test_random_clicks_and_keys_leave_all_panels_on_the_event_of_the_url(
             done.append(act(page, dice))
             shown = page.evaluate(READ)
             out_of_sight = shown.pop("outOfSight")
+            if done[-1] == BUTTONS:  # they stay under the pointer, even if an open step does not
+                out_of_sight = [one for one in out_of_sight if one != "#close"]
             has_moved = parts_of(before)["event"] != parts_of(shown["url"])["event"]
             is_back_at_link = "run" in parts_of(before) and "run" not in parts_of(shown["url"])
             assert is_back_at_link or not (has_moved and out_of_sight), (done, out_of_sight)

@@ -61,6 +61,7 @@ SCRIPTS = (
     "data", "text", "view", "headline", "timeline", "slots", "steps", "lanes", "diagram",
     "debugger", "controls",
 )  # fmt: skip
+_SPACES_OF_CSS = r'\s+(?=[{}])|(?<=[{}:;,])\s+(?!")'  # those before a quote may be in a string
 _SMALL_DATA = 1_000_000
 """Bytes. Beyond this, the best compression takes much longer than the usual one, for little."""
 EVENTS_IN_SHARED_STORY = 20_000
@@ -140,7 +141,7 @@ def _page_and_still(
         document = _Encoder().document(title, run, story, told)
         document["steps"] = opened_steps(run, story, told if is_same else None)
         document["inspect"] = without_folders(inspect)
-        document["style"] = _code_of("page.css")
+        document["style"] = re.sub(_SPACES_OF_CSS, "", _code_of("page.css"))
         document["script"] = "".join(_code_of(f"{name}.js") for name in SCRIPTS)
         data = msgspec.json.encode(document)
     level = 9 if len(data) <= _SMALL_DATA else 6
@@ -178,9 +179,9 @@ def _waits_html(told: Explanation) -> str:
 
 
 def _code_of(name: str) -> str:
-    """Return a script or a style sheet without indentation and comments."""
+    """Return a script or a style sheet without indentation, comments and empty lines."""
     code = (files(__package__) / name).read_text("utf-8")
-    return re.sub(r"(?m)^ *(//.*\n|/\*(?s:.*?)\*/\n)?| // .*", "", code)
+    return re.sub(r"(?m)^ *(//.*\n|/\*(?s:.*?)\*/\n)?| // .*", "", code).replace("\n\n", "\n")
 
 
 def frame_of(run: Run) -> str:
