@@ -59,6 +59,7 @@ SETS: dict[str, list[tuple[str, dict[str, Any]]]] = {
 FACTORS = (0.8, 1.25, 2)
 SEEDS = 600
 _TIMED_LINE = re.compile(r" *(?!MARGIN|SHARE)[A-Z_, ]+ = |.*\b(set_timer|sleep|timeout)\(")
+_FILE = re.compile(r"[^=,]+\.py(?=:)")
 _TIMES = re.compile(r"\d+\.\d+(?:, \d+\.\d+)?")
 
 
@@ -87,25 +88,33 @@ def _scaled(times: str, factor: float, match: re.Match[str]) -> str:
     return ", ".join(str(round(float(one) * factor, 6)) for one in times.split(", "))
 
 
+def _file_of(protocol: str) -> Path:
+    return Path(_FILE.findall(protocol)[0])
+
+
+def _in_file(protocol: str, file: Path | str) -> str:
+    """Return the name of the same classes in another file."""
+    return _FILE.sub(lambda _: str(file), protocol)
+
+
 def _find(name: str, keys: dict[str, Any], folder: Path) -> None:
-    file, _, kind = BUGS[name].buggy_keys()["protocol"].rpartition(":")
+    protocol = BUGS[name].buggy_keys()["protocol"]
     folder.mkdir(parents=True, exist_ok=True)
-    protocol = f"{shutil.copy(file, folder / 'protocol.py')}:{kind}"
+    protocol = _in_file(protocol, shutil.copy(_file_of(protocol), folder / "protocol.py"))
     keys = BUGS[name].keys | keys
     report = fuzz(seeds=SEEDS, protocol=protocol, checks=["safety"], max_failures=1, **keys)
     for bug in report.bugs:
         bug.failure.save(folder / "failure.json")
 
 
-def _replay(saved: Path, source: str, kind: str | None, *, has_order: bool) -> Outcome:
+def _replay(saved: Path, source: str, classes: str | None, *, has_order: bool) -> Outcome:
     with TemporaryDirectory() as folder:
         (protocol := Path(folder, "protocol.py")).write_text(source)
         document = json.loads(saved.read_text())
-        kind = kind or document["protocol"].rpartition(":")[2]
         if not has_order:
             document.pop("order", None)
         (file := Path(folder, saved.name)).write_text(json.dumps(document))
-        code = {"protocol": f"{protocol}:{kind}"}
+        code = {"protocol": _in_file(classes or document["protocol"], protocol)}
         failure, began_s = Failure.load(file, trust=True, code=code), time.process_time()
         replayed = replay_failure(failure)
     return Outcome(replayed.verdict, time.process_time() - began_s, replayed.reason)
@@ -131,11 +140,11 @@ def main() -> None:
                 print(f"{name}: not found in {SEEDS} seeds")
                 continue
             edits = timer_edits(saved.with_name("protocol.py").read_text())
-            twin, _, kind = BUGS[name].twin_keys()["protocol"].rpartition(":")
-            for edit, source in (*edits, ("fix", Path(twin).read_text(encoding="utf-8"))):
+            twin = BUGS[name].twin_keys()["protocol"]
+            for edit, source in (*edits, ("fix", _file_of(twin).read_text(encoding="utf-8"))):
                 group = "fixes" if edit == "fix" else "edits"
                 for has_order in (True, False) if options.beside else (True,):
-                    arguments = saved, source, kind if edit == "fix" else None
+                    arguments = saved, source, twin if edit == "fix" else None
                     outcome = pool.apply(_replay, arguments, {"has_order": has_order})
                     totals[group, has_order, outcome.verdict] += 1
                     totals[group, has_order, "CPU-ms"] += round(1_000 * outcome.cpu_s)

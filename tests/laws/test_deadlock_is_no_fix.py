@@ -264,7 +264,8 @@ def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path
 
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("fix", [VotesOnce, GivesUpAfterNack])
-def test_a_variant_must_make_progress_where_paxos_does(fix):
+def test_a_variant_must_make_progress_where_paxos_does(fix, monkeypatch):
+    monkeypatch.setattr(verdict, "PROGRESS_SHARE", 3 * verdict.PROGRESS_SHARE)  # of fewer `EVENTS`
     failure = Failure.load(saved_schedule("ignores-accepted-values"))
 
     assert replay_failure(fixed(failure, fix)).stuck is not None

@@ -88,8 +88,8 @@ class FailsOnRetries(Node):
         self.seen = set()
 
     def on_request(self, request):
-        assert request.number not in self.seen
-        self.seen.add(request.number)
+        assert request not in self.seen
+        self.seen.add(request)
         self.reply(request)
 
 

@@ -14,6 +14,7 @@ from paxos_des.paxos import Leader
 from paxos_des.paxos.lease import Lease
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.testing import SafetyViolation, assert_histories_agree, assert_safe, runs, scenarios
+from paxos_des.testing.deadlines import has_drawn_deadline
 
 RAFT = f"{Path(__file__).parents[2]}/experiments/raft/raft.py:Raft"
 GENERATE = settings(phases=[Phase.generate])
@@ -135,7 +136,10 @@ def test_fixed_keys_are_kept_and_the_other_ones_fit_them(fixed):
     found = examples(scenarios(**fixed), 8)
     done = [simulate(one, seed=0) for one in found]
 
-    assert all(one.replace(**fixed) == one for one in found)
+    # A liveness example extends the horizon, and ends long delays and unbounded faults.
+    safety = [one for one in found if not has_drawn_deadline(one)]
+    assert len(safety) >= 4
+    assert all(one.replace(**fixed) == one for one in safety)
     assert len(set(found)) >= 6
     assert sum(run.stats.answered > 0 for run in done) >= 6
     assert all(run.verdict != "violated" for run in done)
