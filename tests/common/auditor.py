@@ -127,11 +127,14 @@ def _of_faults(most_down, events):
     pauses = (event for event in events if event["event"] == "pause")
     frozen_us = {event["time_us"] for event in pauses if event["node"].startswith("client")}
     stopped = set()  # each node with the event that would end its fault
+    is_frozen = False
     for event, following in pairwise(events):
         kind, node = event["event"], event["node"]
         if kind == "crash":
             stopped.discard((node, "resume"))
-        if kind in STOPS and not (kind == "pause" and event["time_us"] in frozen_us):
+        if kind in ("pause", "resume") and node.startswith("client"):
+            is_frozen = kind == "pause"  # another such pause may then stop only a restarted node
+        if kind in STOPS and not (kind == "pause" and (is_frozen or event["time_us"] in frozen_us)):
             stopped.add((node, STOPS[kind]))
         stopped.discard((node, kind))
         down = {name for name, _ in stopped if not name.startswith("client")}

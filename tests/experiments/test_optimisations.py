@@ -20,7 +20,7 @@ from paxos_des.checks.suite import LAWS, SAFETY
 PAGE = (HERE / "README.md").read_text(encoding="utf-8")
 COLUMNS = ("link", "fuzz", "safety", "twin: safety")
 SEEDS = sized(ci=24, full=300)
-DEPARTS_LATE = {"Consecutive ballots": 240}
+DEPARTS_LATE = {"Consecutive ballots": 100}
 """CI starts at this seed, because few schedules break a classic rule."""
 
 

@@ -199,10 +199,9 @@ class RefusesOnce(RefusesRarely):
     ],
 )
 def test_rounds_alone_tell_a_twin_from_its_correct_version(correct, twin, check):
-    scripts = scripts_with(protocol=twin)
-    runs = (simulate(scripts.draw(seed), seed=seed, record="nothing") for seed in range(400))
+    runs = enumerate(map(script_runs(protocol=twin).attempt, range(400)))
 
-    failing = next(run for run in runs if run.verdict == "violated")
+    seed, failing = next((seed, run) for seed, run in runs if run.verdict == "violated")
 
-    assert failing.first_violation.check == check
-    assert simulate(failing.scenario.replace(protocol=correct), seed=failing.seed).verdict == "ok"
+    assert failing.violation.check == check
+    assert simulate(failing.scenario.replace(protocol=correct), seed=seed).verdict == "ok"

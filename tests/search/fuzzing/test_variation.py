@@ -98,5 +98,8 @@ def test_faults_last_up_to_half_of_a_deadline_and_a_low_limit_is_named(keys, lon
 def test_a_stall_after_a_long_fault_is_found_and_its_twin_passes():
     (bug,) = fuzz(LASTING.replace(protocol=Evicts), range(100), max_failures=1, shrink=False).bugs
 
-    assert bug.failure.scenario.nemesis.lasts_us[1] > 3_000_000
+    scenario = bug.failure.scenario  # a fault may also last through a pause of all nodes
+    assert (
+        max([scenario.nemesis.lasts_us[1], *(one.length_us for one in scenario.faults)]) > 3_000_000
+    )
     assert fuzz(LASTING, range(bug.failure.found["seed"] + 1)).verdict == "ok"
