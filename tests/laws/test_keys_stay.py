@@ -47,8 +47,9 @@ class Tell(NamedTuple):
 
 
 def stays_silent(node, trace):
-    """A node that fails still sends what was waiting for its disk."""
+    """A node that fails still sends what was waiting for its disk. A repair takes an hour."""
     sends = (one for one in trace if one["event"] == "send" and one["node"] == node)
+    sends = (one for one in sends if one["time_us"] < HOUR_US)
     assert max((one["time_us"] for one in sends), default=0) <= 5 * START_US
 
 
