@@ -26,7 +26,7 @@ def test_a_later_failure_is_saved_with_its_faults(tmp_path, monkeypatch):
     monkeypatch.setattr(Attempt, "replayable", noting)
     config = config_of(Job({"protocol": str(path), "liveness_deadline": "none"}, seconds=1))
     with closing(Worker(config)) as worker:
-        saved = [one for one in worker.try_seeds(range(32)).findings if one.replay]
+        saved = [one for one in worker.try_seeds(range(256)).findings if one.replay]
         failures = [worker.repeat(one) for one in saved]
 
     assert any(deferred)
