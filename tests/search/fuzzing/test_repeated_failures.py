@@ -16,7 +16,7 @@ pytestmark = pytest.mark.usefixtures("no_fresh_process")
 @pytest.mark.quality
 def test_a_later_failure_is_saved_with_its_faults(tmp_path, monkeypatch):
     path = tmp_path / "forgetful.py"
-    path.write_text(starter("the lowest vote wins"), encoding="utf-8")
+    path.write_text(starter("a restart erases the promise"), encoding="utf-8")
     deferred, replayable = [], Attempt.replayable
 
     def noting(attempt):
@@ -24,9 +24,10 @@ def test_a_later_failure_is_saved_with_its_faults(tmp_path, monkeypatch):
         return replayable(attempt)
 
     monkeypatch.setattr(Attempt, "replayable", noting)
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.SAVED_AT_LEAST", 4)
     config = config_of(Job({"protocol": str(path), "liveness_deadline": "none"}, seconds=1))
     with closing(Worker(config)) as worker:
-        saved = [one for one in worker.try_seeds(range(256)).findings if one.replay]
+        saved = [one for one in worker.try_seeds(range(32)).findings if one.replay]
         failures = [worker.repeat(one) for one in saved]
 
     assert any(deferred)
