@@ -8,6 +8,7 @@ import pytest
 from projects import project, write  # noqa: F401 - a fixture
 
 from paxos_des import Scenario, simulate
+from paxos_des.cluster.simulation import Simulation
 from paxos_des.search import Failure, fuzz, replay_failure
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process", "few_similar_runs")
@@ -112,7 +113,7 @@ class Member(Node):
 """
 
 
-def test_the_run_of_a_fixed_eventually_failure_ends_long_before_its_deadline():
+def test_the_run_of_a_fixed_eventually_failure_ends_long_before_its_deadline(monkeypatch):
     write("gossip.py", GOSSIP)
     scenario = Scenario(
         protocol="gossip.py:Member", clients=0, requests=0, stop_when="horizon", horizon="1001s",
@@ -123,9 +124,13 @@ def test_the_run_of_a_fixed_eventually_failure_ends_long_before_its_deadline():
         "gossip.py", GOSSIP.replace("items))\n", "items))\n        self.set_timer('tell', 0.1)\n")
     )
 
+    ends_us, finish = [], Simulation.finish
+    monkeypatch.setattr(Simulation, "finish", lambda it: (ends_us.append(it.env.now), finish(it)))
+
     replayed = replay_failure("bug.json")
 
-    assert (replayed.verdict, replayed.run.stats.events < 200) == ("ok", True)
+    assert replayed.verdict == "ok"
+    assert max(ends_us) < scenario.liveness_deadline_us / 2
 
 
 def test_different_failures_of_one_check_get_different_file_names():
