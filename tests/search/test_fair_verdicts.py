@@ -8,8 +8,9 @@ import pytest
 from projects import project, write  # noqa: F401 - a fixture
 
 from paxos_des import Scenario, simulate
-from paxos_des.cluster.simulation import Simulation
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.search import Failure, fuzz, replay_failure
+from paxos_des.search.fixes import verdict
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process", "few_similar_runs")
 
@@ -124,13 +125,16 @@ def test_the_run_of_a_fixed_eventually_failure_ends_long_before_its_deadline(mon
         "gossip.py", GOSSIP.replace("items))\n", "items))\n        self.set_timer('tell', 0.1)\n")
     )
 
-    ends_us, finish = [], Simulation.finish
-    monkeypatch.setattr(Simulation, "finish", lambda it: (ends_us.append(it.env.now), finish(it)))
+    repeated = []
+    monkeypatch.setattr(verdict, "why_not_reproducible", lambda it, _: repeated.append(it))
 
     replayed = replay_failure("bug.json")
 
-    assert replayed.verdict == "ok"
-    assert max(ends_us) < scenario.liveness_deadline_us / 2
+    assert (replayed.verdict, replayed.run.stats.events < 200) == ("ok", True)
+    assert Scenario.from_dict(repeated[0].scenario, where="").horizon_us == replayed.run.ended_us
+    apart = replayed.failure.scenario.derive(faults=())
+    cut = injection(1, json.dumps({"at": "0s", "cut": ["*", "*"]}))
+    assert replayed.failure.simulate(apart, (cut,)).ended_us < 100_000_000
 
 
 def test_different_failures_of_one_check_get_different_file_names():
