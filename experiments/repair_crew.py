@@ -34,7 +34,7 @@ def add_crew(cluster: Cluster, seed: int, technicians: int) -> None:
     def about(seconds: float) -> simpy.Timeout:
         return env.timeout(round(random.expovariate(1 / seconds) * SECOND))
 
-    def maintain(name: str) -> Generator[simpy.Event, object, None]:
+    def maintain(name: str) -> Generator[simpy.Event, object]:
         machine = cluster.machines[name]
         while True:
             # Wait until the acceptor breaks, or until something else has crashed it.

@@ -88,11 +88,10 @@ def test_the_cases_of_a_sampled_test_are_split_between_ci_and_quality(kinds):
     assert set() < marked(kinds, "sampled") & marked(kinds, "quality") < marked(kinds, "sampled")
 
 
-def test_the_oldest_python_runs_the_tests_that_are_marked_for_it(kinds):
-    expected = marked(kinds, "smoke", "interpreter", "spawn", "compare")
-    expected |= marked(kinds, "libraries") - marked(kinds, "later_case")
+def test_ci_repeats_the_tests_that_start_workers_with_spawn(kinds):
+    expected = marked(kinds, "spawn") - marked(kinds, "quality", "nightly", "extras")
 
-    assert selected(kinds, "oldest") >= expected - marked(kinds, "quality", "nightly", "extras")
+    assert selected(kinds, "spawn") == expected != set()
 
 
 def test_make_test_has_tests_of_every_package_and_of_the_main_uses(kinds):
@@ -104,16 +103,12 @@ def test_make_test_has_tests_of_every_package_and_of_the_main_uses(kinds):
 
 
 MAKEFILE = """
-newest:
-	@echo ran $@
-install-oldest:
-	@true
 test browser:
 	@echo ran $@; $(if $(filter $@,$(FAILING)),false)
 slow:
-	@echo ran $@; $(if $(BESIDE),cat to-slow; echo > to-oldest;) echo "cost:    9.0 CPU-s  cheap"
-oldest:
-	@echo ran $@; $(if $(BESIDE),echo > to-slow; cat to-oldest;) echo "cost:   10.0 CPU-s  costly"
+	@echo ran $@; echo "cost:    9.0 CPU-s  cheap"
+spawn:
+	@echo ran $@; echo "cost:   10.0 CPU-s  costly"
 """
 
 
@@ -122,10 +117,7 @@ def run_ci(tmp_path):
     """Run the real script with a Makefile in which the stages named in FAILING fail."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     (tmp_path / "Makefile").write_text(MAKEFILE)
-    for pipe in ("to-slow", "to-oldest"):
-        os.mkfifo(tmp_path / pipe)
-    for program in ("chromium", "npm"):  # so that they are not installed
-        (tmp_path / program).touch(0o755)
+    (tmp_path / "chromium").touch(0o755)  # so that it is not installed
 
     def run(*stages, **variables):
         environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}", **variables}
@@ -135,31 +127,31 @@ def run_ci(tmp_path):
     return run
 
 
-def test_a_failed_test_stage_ends_the_run_without_waiting_for_oldest(run_ci):
-    done = run_ci(FAILING="test", BESIDE="oldest waits for slow, which never starts")
+def test_a_failed_test_stage_ends_the_run(run_ci):
+    done = run_ci(FAILING="test")
 
-    assert (done.returncode, re.findall(r"ran (?!newest)(\w+)", done.stdout)) == (1, ["test"])
+    assert (done.returncode, re.findall(r"ran (\w+)", done.stdout)) == (1, ["test"])
 
 
 def test_after_another_failure_all_stages_run_and_the_failed_one_is_named(run_ci):
     done = run_ci(FAILING="browser")
 
-    assert (done.returncode, re.findall(r"ran (?!newest)(\w+)", done.stdout)) == (1, STAGES)
+    assert (done.returncode, re.findall(r"ran (\w+)", done.stdout)) == (1, STAGES)
     assert done.stdout.endswith(".ci/run browser\n")
 
 
-def test_oldest_runs_beside_the_other_stages_and_all_costs_are_reported(run_ci):
-    done = run_ci("slow", "oldest", BESIDE="each stage waits for the other")
+def test_the_costs_of_all_stages_are_reported(run_ci):
+    done = run_ci("slow", "spawn")
 
     assert done.returncode == 0
-    assert re.findall(r"(?m)^ +\S+ CPU-s +(.*)", done.stdout) == ["costly [oldest]", "cheap [slow]"]
-    assert re.findall(r"ci: (\w+) passed in \d+ s, \d+ CPU-s", done.stdout) == ["slow", "oldest"]
+    assert re.findall(r"(?m)^ +\S+ CPU-s +(.*)", done.stdout) == ["costly [spawn]", "cheap [slow]"]
+    assert re.findall(r"ci: (\w+) passed in \d+ s, \d+ CPU-s", done.stdout) == ["slow", "spawn"]
 
 
 def test_one_stage_can_be_repeated(run_ci):
     done = run_ci("slow")
 
-    assert (done.returncode, re.findall(r"ran (\w+)", done.stdout)) == (0, ["newest", "slow"])
+    assert (done.returncode, re.findall(r"ran (\w+)", done.stdout)) == (0, ["slow"])
 
 
 def test_an_unknown_stage_is_rejected_before_any_stage_runs(run_ci):

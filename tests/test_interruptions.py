@@ -31,7 +31,6 @@ from paxos_des.sweep import sweep
 from paxos_des.testing import LiveCluster, assert_safe, runs
 
 pytestmark = [
-    pytest.mark.interpreter,
     pytest.mark.skipif(not hasattr(signal, "SIGUSR1"), reason="needs signals of POSIX"),
 ]
 

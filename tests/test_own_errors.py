@@ -32,7 +32,7 @@ from paxos_des.sim.machine import Machine
 from paxos_des.sim.trace import Trace
 from paxos_des.testing import assert_safe, runs, scenarios
 
-pytestmark = [pytest.mark.interpreter, pytest.mark.own_errors]
+pytestmark = pytest.mark.own_errors
 
 OURS = "internal error of paxos_des, not a bug of the protocol: "
 FAULTS = {

@@ -19,7 +19,12 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the detection benchmark checks out other commits
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: .ci/run
 
   quality:
@@ -30,6 +35,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
-      - run: make newest
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - run: make quality

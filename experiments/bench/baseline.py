@@ -32,7 +32,7 @@ LOSS_RATES, DUPLICATION_RATE = (0.01, 0.05, 0.2), 0.01
 LOG_DELAY_MEAN, LOG_DELAY_DEVIATION, DELAY_MAX_S = -5, 1.2, 1.0  # the median is about 7 ms
 FAULT_INTERVAL_S, DOWNTIME_S = 0.25, 0.1  # means of exponential distributions
 
-Process = Generator[simpy.Event, Any, None]
+Process = Generator[simpy.Event, Any]
 Code = dict[str, Any]
 """The globals of the protocol's file."""
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import simpy
 
-Process = Generator[Any, Any, None]
+Process = Generator[Any, Any]
 
 
 def bare(timeouts: int) -> int:

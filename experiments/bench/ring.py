@@ -31,7 +31,7 @@ def ring_on_paxos_des(messages: int) -> int:
 
 
 def ring_on_musil(messages: int) -> int:
-    from musil import sim  # noqa: PLC0415 - it needs Python 3.12
+    from musil import sim  # noqa: PLC0415 - it is optional
 
     class Member(sim.BaseNode):  # type: ignore[misc]
         def on_start(self, context: Any) -> None:  # noqa: ANN401 - of musil

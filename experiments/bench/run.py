@@ -50,7 +50,7 @@ def main(arguments: list[str] | None = None) -> int:
     if parsed.out is not None and not parsed.out.parent.is_dir():  # told before, not after minutes
         parser.error(f"--out: found no folder {parsed.out.parent}; allowed is a file in one")
     if find_spec("musil") is None:
-        _progress("bench: musil is left out: it is not installed, and needs Python 3.12")
+        _progress("bench: musil is left out: it is not installed")
     sizes = QUICK if parsed.quick else FULL
     try:
         result = measure_all(replace(sizes, repeats=parsed.repeats or sizes.repeats))

@@ -69,7 +69,7 @@ def seeds(text: str) -> range:
     try:
         found = range(int(first or 0), int(end))
         is_valid = len(found) > 0
-    except (ValueError, OverflowError):  # an OverflowError for 2**63 seeds
+    except ValueError, OverflowError:  # an OverflowError for 2**63 seeds
         is_valid = False
     if not is_valid:
         message = f"expected A:B with A < B < 2**63, e.g. 0:1000, got {describe_input(text)}"
@@ -102,7 +102,7 @@ def real_file(text: str, kind: str = "file") -> Path:
 def folder(text: str) -> Path:
     try:
         is_valid = bool(text) and (Path(text).is_dir() or not Path(text).exists())
-    except (OSError, ValueError):  # reported when the folder is used
+    except OSError, ValueError:  # reported when the folder is used
         is_valid = True
     if not is_valid:
         message = f"expected a directory, got {describe_input(text) if not text else 'a file'}"

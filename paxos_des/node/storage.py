@@ -302,7 +302,7 @@ class Storage(StoredMap):
             dict.clear(known)
             try:
                 dict.update(known, value)
-            except (TypeError, ValueError):
+            except TypeError, ValueError:
                 expected = "a dict, as the class or its base class has a map of this name"
                 refuse(TypeError(mismatch(f"storage[{name!r}]", expected, short_repr(value))))
         elif isinstance(known, StoredLog):

@@ -21,7 +21,7 @@ def is_edited(module: ModuleType, file: Path) -> bool:
     """
     try:
         code = compile(bytes_in(file), file, "exec", dont_inherit=True)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return True
     loaded = {one.__code__ for one in definitions(module) if isinstance(one, FunctionType)}
     if {one for one in loaded if one.co_filename == module.__file__} - {*nested_code(code)}:

@@ -87,7 +87,7 @@ def _import_statements(source: bytes) -> list[tuple[str, str]]:
     try:
         with warnings.catch_warnings(action="ignore"):
             tree = ast.parse(source)
-    except (SyntaxError, ValueError, RecursionError):  # its import will say so
+    except SyntaxError, ValueError, RecursionError:  # its import will say so
         return [(name.decode(), "") for name in re.findall(rb"(?m)^(?:from|import) (\w+)", source)]
     optional = {line for top in tree.body if isinstance(top, ast.If) for line in top.body}
     found = []

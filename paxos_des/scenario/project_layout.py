@@ -77,7 +77,7 @@ def imported_file(name: str, path: list[str] | None = None) -> Path | None:
         return file_of(sys.modules[name])
     try:
         spec = find_spec(first) if path is None else PathFinder.find_spec(first, path)
-    except (ImportError, ValueError):
+    except ImportError, ValueError:
         return None
     for part in others:
         spec = spec and PathFinder.find_spec(part, list(spec.submodule_search_locations or ()))

@@ -12,9 +12,9 @@ from typing import Any
 def live_objects(generation: int | None = None) -> list[Any]:
     """Return what `gc.get_objects` does, without plain tuples.
 
-    Another thread may be in the middle of `tuple(iterator)`, which raises `SystemError` if anything
-    else refers to its tuple (before Python 3.14). Threads take turns only in Python code, so the
-    steps that hold tuples run within one call into C.
+    Another thread may be in the middle of `itertools.batched`, which raises `SystemError` if
+    anything else refers to its tuple. Threads take turns only in Python code, so the steps that
+    hold tuples run within one call into C.
     """
     every: list[Any] = []
     found: list[Any] = []

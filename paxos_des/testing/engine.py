@@ -342,7 +342,6 @@ def stop_tracing() -> None:
         sys.settrace(None)
     if branches := sys.modules.get("hypothesis.internal.branches"):  # as in version 6.178
         vars(branches)["_collecting_lines"] = None
-    monitoring: Any = getattr(sys, "monitoring", None)  # from Python 3.12 on
     for tool in range(6):
-        if monitoring is not None and monitoring.get_tool(tool) == "scrutineer":
-            monitoring.set_events(tool, 0)
+        if sys.monitoring.get_tool(tool) == "scrutineer":
+            sys.monitoring.set_events(tool, 0)

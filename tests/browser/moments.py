@@ -80,7 +80,7 @@ class Moments:
                 while not env.has_stopped:
                     self._ask(cluster)
                     env.step()
-            except (EmptySchedule, StopSimulation):
+            except EmptySchedule, StopSimulation:
                 pass
             env._is_running = False
             self._ask(cluster)

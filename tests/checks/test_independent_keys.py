@@ -13,7 +13,6 @@ from paxos_des import InputError
 from paxos_des.checks.histories.independence import has_independent_keys
 from paxos_des.checks.history_reader import read_history
 
-pytestmark = pytest.mark.interpreter
 KEYS = (
     "k = op[1]", "_, k, *rest = op", "f, k = op[0], op[1]", "match op:\n case (_, k, _): pass",
 )  # fmt: skip

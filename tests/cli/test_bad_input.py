@@ -217,7 +217,6 @@ def test_what_is_no_trace_is_refused(tmp_path: Path) -> None:
         assert_refuses(says, in_process("check", str(file)))
 
 
-@pytest.mark.interpreter
 def test_a_nested_operation_is_judged_or_refused(tmp_path: Path, saved: bytes) -> None:
     file = tmp_path / "deep.jsonl"
     for depth in (100, 200, 400, 900, 2_000):

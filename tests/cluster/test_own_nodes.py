@@ -19,7 +19,6 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, ScenarioError
 
-pytestmark = pytest.mark.interpreter
 ONE_BY_ONE = {"requests": 4, "max_in_flight": 1, "horizon": "20s"}
 
 
@@ -204,7 +203,7 @@ class Waits(Node):
 
 
 class Yields(Node):
-    def run(self) -> Generator[Any, Any, None]:
+    def run(self) -> Generator[Any, Any]:
         while True:
             _, message = yield self.receive()
             self.reply(message, "done")

@@ -23,8 +23,6 @@ from paxos_des.search.shrinking.scenario_passes import numeric_keys
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs
 
-pytestmark = pytest.mark.interpreter
-
 
 def scenario(protocol, **keys):
     small = {"handler_cpu_limit": "50ms", "event_limit": 100, "requests": 1, "delay": "5ms"}

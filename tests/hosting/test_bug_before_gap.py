@@ -11,8 +11,6 @@ from paxos_des import Node, Program, simulate
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.possible_runs import is_possible
 
-pytestmark = pytest.mark.interpreter
-
 REGISTER = """
 import asyncio, subprocess
 from paxos_des import Program

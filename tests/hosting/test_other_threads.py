@@ -9,7 +9,7 @@ import pytest
 GUESTS = Path(__file__).with_name("guests")
 # The searches happen in the first run of a process.
 PROGRAM = """
-import sys, threading, time
+import itertools, sys, threading, time
 from paxos_des import Scenario, simulate
 
 def numbers():
@@ -19,7 +19,7 @@ def numbers():
 
 def build_tuples():
     while not done.is_set():
-        tuple(numbers())
+        list(itertools.batched(numbers(), 4))
 
 scenario = Scenario(protocol="desk_adapter.py:Numbers", nodes=1, requests=1)
 done = threading.Event()
@@ -32,7 +32,6 @@ finally:
 """
 
 
-@pytest.mark.interpreter
 @pytest.mark.unbudgeted("fixed bug")
 def test_another_thread_can_build_tuples_during_a_run():
     command = [sys.executable, "-c", PROGRAM]

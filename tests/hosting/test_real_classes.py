@@ -14,8 +14,6 @@ from paxos_des.errors import NotSimulatedError
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.node.values import copy_of
 
-pytestmark = pytest.mark.interpreter
-
 GUESTS = Path(__file__).with_name("guests")
 FUNCTIONS = [
     node.name

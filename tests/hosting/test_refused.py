@@ -11,8 +11,6 @@ from programs import results_of
 
 from paxos_des.errors import NotSimulatedError
 
-pytestmark = pytest.mark.interpreter
-
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):

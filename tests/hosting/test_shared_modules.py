@@ -17,8 +17,6 @@ from programs import results_of, scenario_of
 from paxos_des import Node, Program, simulate
 from paxos_des.hosting.stand_ins import switches
 
-pytestmark = pytest.mark.interpreter
-
 GUESTS = Path(__file__).with_name("guests")
 SOURCE = """
 import dataclasses, datetime, functools, os, random, secrets, time, uuid

@@ -4,7 +4,6 @@ import asyncio
 import gc
 import shelve
 import sqlite3
-import sys
 import threading
 import time
 from contextlib import closing
@@ -355,7 +354,6 @@ def test_an_invariant_can_read_a_database():
     assert counts[-1] == 4
 
 
-@pytest.mark.skipif(sys.version_info < (3, 13), reason="dbm.sqlite3 is new in Python 3.13")
 def test_a_shelf_outlasts_a_loss_of_power():
     def main(_):
         with shelve.open("shelf") as shelf:  # noqa: S301 - its own data

@@ -14,8 +14,6 @@ from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
 from paxos_des.testing import UntestedWarning
 
-pytestmark = pytest.mark.interpreter
-
 
 class Racing(Program):
     packages = ("races",)

@@ -26,8 +26,6 @@ from threaded_code import PROGRAMS
 from paxos_des import Program, simulate
 from paxos_des.hosting.threads.threads import Strand
 
-pytestmark = pytest.mark.interpreter
-
 CRASH = [{"at": "1s", "crash": "node-0", "duration": "1s"}]
 
 

@@ -21,8 +21,6 @@ from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies import STRATEGIES
 from paxos_des.testing import UntestedWarning, assert_histories_agree, assert_safe, runs
 
-pytestmark = pytest.mark.interpreter
-
 LINE = r"node-0 uses a blocking time.sleep, .*\(test_verdicts.py, line \d+, in on_request\)"
 ADAPTER = """
 import time

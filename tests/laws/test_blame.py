@@ -19,7 +19,6 @@ from wrong_calls import CALLS, VALUES, outcome, run_of
 
 from paxos_des import Node, NotSimulatedError
 
-pytestmark = pytest.mark.interpreter
 OF_PYTHON = re.compile(r"'Unset' object has no attribute|cannot pickle")
 """Python's own words are clear for these values, and for the methods of a dict or a list."""
 FAULTS = (
@@ -107,7 +106,7 @@ def test_a_planted_bug_is_never_a_violation(monkeypatch):
             plant(patch, function, fault.format(it=last))
             try:
                 run = run_of(*case)
-            except (NotSimulatedError, TypeError, ValueError, AttributeError, KeyError):
+            except NotSimulatedError, TypeError, ValueError, AttributeError, KeyError:
                 continue  # before or after the run, so there is no verdict
 
             assert run.violations == (), (function, fault)

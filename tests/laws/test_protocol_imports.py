@@ -18,7 +18,7 @@ from paxos_des import InputError, Scenario, simulate
 from paxos_des.scenario import loader
 from paxos_des.search import replay_failure
 
-pytestmark = [pytest.mark.interpreter, pytest.mark.usefixtures("few_similar_runs")]
+pytestmark = pytest.mark.usefixtures("few_similar_runs")
 
 
 def verdict(protocol):

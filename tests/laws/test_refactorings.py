@@ -10,7 +10,7 @@ from refactorings import BUG, REFACTORINGS, write_synod
 from paxos_des import Scenario, simulate
 from paxos_des.search import explore, fuzz, replay_failure
 
-pytestmark = [pytest.mark.interpreter, pytest.mark.usefixtures("restored_import_path")]
+pytestmark = pytest.mark.usefixtures("restored_import_path")
 DISABLED_HANDLERS = {"run-and-base-on-start": ["_State.on_start"]}
 EQUIVALENT = [name for name in REFACTORINGS if name not in DISABLED_HANDLERS]
 MAY_WANT_CLIENTS = "alone-run-both-any"  # its `receive()` would take a request, too

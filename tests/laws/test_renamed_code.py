@@ -10,7 +10,6 @@ from hypothesis import strategies as st
 
 from paxos_des import Scenario, simulate
 
-pytestmark = pytest.mark.interpreter
 SOURCE = """
 from types import SimpleNamespace
 from paxos_des import Node, Request

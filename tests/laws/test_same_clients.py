@@ -16,7 +16,6 @@ from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.failures.shell_commands import scenario_words
 from paxos_des.testing import UntestedWarning
 
-pytestmark = pytest.mark.interpreter
 OWN = Scenario.named("own")
 CALM = Scenario(clients=2, requests=6, horizon="1s").with_given_keys(())  # like a preset
 

@@ -21,7 +21,6 @@ from paxos_des.support.diagnostic_kinds import InputWarning
 from paxos_des.support.reachable_code import code_of
 from paxos_des.workers.made_with import made_with
 
-pytestmark = pytest.mark.interpreter
 USES_CORD = CODE.format("IS_SAFE or node.name")
 IS_SAFE = {"ok": "IS_SAFE = True ", "violated": "IS_SAFE = False"}  # equally long
 

@@ -20,7 +20,6 @@ from paxos_des.search.failures.shell_commands import file_command
 from paxos_des.support.diagnostic_kinds import InputWarning
 
 pytestmark = [
-    pytest.mark.interpreter,
     pytest.mark.usefixtures("few_similar_runs", "no_fresh_process"),
 ]
 

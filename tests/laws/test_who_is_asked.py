@@ -11,8 +11,6 @@ from paxos_des.search import Failure
 from paxos_des.search.failures.edits import checksum_of
 from paxos_des.testing import UntestedWarning
 
-pytestmark = pytest.mark.interpreter
-
 
 class Front(Node):
     def on_request(self, request):

@@ -23,10 +23,6 @@ from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.hosting import program
 
 
-def since(*version):
-    return pytest.mark.skipif(sys.version_info < version, reason=f"it needs Python {version}")
-
-
 def run_of(main, base=Program, **members):
     name = "main" if base is Program else "on_start"
     return simulate(scenario_of(type("Host", (base,), {"packages": (), name: main, **members})))
@@ -103,7 +99,6 @@ def test_only_a_program_can_draw_a_uuid(name):
     assert results_of(draw, seed=1) == results_of(draw, seed=1)
 
 
-@since(3, 14)
 def test_a_node_can_make_a_uuid_of_its_own_numbers():
     assert run_of(lambda node: node.emit(uuid.uuid8(1, 2, c=3)), Node).violations == ()
 
@@ -139,13 +134,7 @@ def flushes():
         return mapped.flush(flags=mmap.MS_SYNC)
 
 
-@pytest.mark.parametrize(
-    "function",
-    [
-        *(pytest.param(one, marks=since(3, 14)) for one in (copies, reads_into, has_context)),
-        pytest.param(flushes, marks=since(3, 15)),
-    ],
-)
+@pytest.mark.parametrize("function", [copies, reads_into, has_context, flushes])
 def test_a_new_function_does_what_the_real_one_does(function, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     found = []
@@ -214,11 +203,7 @@ def paxos_des(folder, source, command):
     return done.returncode, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize(
-    "source",
-    [pytest.param(ANNOTATED, marks=since(3, 14)), pytest.param(LAZY, marks=since(3, 15))],
-    ids=["annotations", "lazy imports"],
-)
+@pytest.mark.parametrize("source", [ANNOTATED, LAZY], ids=["annotations", "lazy imports"])
 def test_what_python_leaves_for_later_reaches_the_workers(source, tmp_path):
     command = "fuzz --protocol mine.py:Greets --set requests=2 --seeds 0:4 --jobs 2"
 
@@ -227,14 +212,12 @@ def test_what_python_leaves_for_later_reaches_the_workers(source, tmp_path):
     assert code == 0, output
 
 
-@since(3, 15)
 def test_an_adapter_cannot_share_its_library_by_a_lazy_import(tmp_path):
     code, output = paxos_des(tmp_path, LAZY, "run --protocol node=mine.py:Shares")
 
     assert (code, "all nodes would share helper" in output) == (2, True), output
 
 
-@since(3, 15)
 def test_a_library_can_import_submodules_and_names_lazily(tmp_path, monkeypatch):
     (tmp_path / "later").mkdir()
     (tmp_path / "later/__init__.py").write_text("NAME = 1")

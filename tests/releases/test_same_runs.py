@@ -10,7 +10,6 @@ from paxos_des import simulate
 from paxos_des.search.failures.lookup import as_failure
 
 pytestmark = [
-    pytest.mark.compare,
     pytest.mark.unbudgeted("release"),
     pytest.mark.usefixtures("project"),
     in_projects("f52e58ec"),

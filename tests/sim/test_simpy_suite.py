@@ -7,7 +7,6 @@ import tarfile
 import tempfile
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -71,9 +70,7 @@ def _suite() -> Path:
                     f"its tests must run: go online once\n{fetched.stderr}"
                 )
             with tarfile.open(Path(folder) / f"simpy-{VERSION}.tar.gz") as archive:
-                # Nothing outside the folder. The first releases of Python 3.11 know no filters.
-                safely: Any = {"filter": "data"} if hasattr(tarfile, "data_filter") else {}
-                archive.extractall(folder, **safely)  # noqa: S202 - see above
+                archive.extractall(folder, filter="data")
             try:
                 (Path(folder) / CACHE.name).rename(CACHE)
             except OSError:

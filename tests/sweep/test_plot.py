@@ -10,8 +10,6 @@ from paxos_des.errors import InputError
 from paxos_des.sweep import sweep
 from paxos_des.sweep.plot import COLOURS, new_figure, plot_metric, plot_service, save
 
-pytestmark = pytest.mark.libraries
-
 
 @pytest.fixture
 def table() -> pd.DataFrame:

@@ -5,7 +5,6 @@ import shutil
 from pathlib import Path
 
 import pandas as pd
-import pytest
 from PIL import Image
 from shell import in_process
 
@@ -14,7 +13,6 @@ from paxos_des.sweep import sweep
 from paxos_des.sweep.plot import new_figure, plot_metric, save
 from paxos_des.sweep.provenance import provenance_of
 
-pytestmark = pytest.mark.libraries
 SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 
 

@@ -6,8 +6,6 @@ from hypothesis import Phase, given, settings
 from paxos_des import Node, Scenario
 from paxos_des.testing import SafetyViolation, runs
 
-pytestmark = pytest.mark.libraries
-
 
 def never(nodes):
     assert not nodes

@@ -20,7 +20,6 @@ from paxos_des.testing import (
     runs,
 )
 
-pytestmark = pytest.mark.libraries
 FEW = settings(database=None, derandomize=True, max_examples=8)
 
 

@@ -13,8 +13,6 @@ from paxos_des.errors import InputError
 from paxos_des.testing import ClusterMachine, LiveCluster
 from paxos_des.testing.stateful import SMALL
 
-pytestmark = pytest.mark.libraries
-
 
 def test_what_is_requested_is_chosen_and_learned_by_all() -> None:
     live = LiveCluster(SMALL)

@@ -4,11 +4,7 @@ import subprocess
 import sys
 from runpy import run_path
 
-import pytest
-
 from paxos_des.testing.profiles import PROFILES
-
-pytestmark = pytest.mark.libraries
 
 
 def test_hypothesis_knows_the_profiles_without_an_import_of_the_package() -> None:

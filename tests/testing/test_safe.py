@@ -14,7 +14,6 @@ from paxos_des.errors import InputError
 from paxos_des.search.failures import Failure
 from paxos_des.testing import SafetyViolation, assert_histories_agree, assert_safe
 
-pytestmark = pytest.mark.libraries
 DUEL = Scenario.named("duel")
 BROKEN = DUEL.replace(protocol="accept-below-promise")
 

@@ -21,7 +21,6 @@ from paxos_des.testing import (
 )
 
 pytestmark = [
-    pytest.mark.interpreter,
     pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning"),
     pytest.mark.usefixtures("no_fresh_process", "nothing_waived"),
 ]

@@ -3,7 +3,7 @@
 # With arguments, run that Python instead:  bash tests/windows/wine.sh -m pytest tests/sim
 set -euo pipefail
 
-version=3.14
+version=3.15
 root=$(cd "$(dirname "$0")/../.." && pwd)
 linux=$root/.venv/bin/python
 home=$root/.cache/windows

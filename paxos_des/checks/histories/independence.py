@@ -45,7 +45,7 @@ def _definition(model: Callable[..., Any]) -> ast.FunctionDef | None:
     try:
         tree = ast.parse(dedent(getsource(code)))
         compiled = filter(iscode, compile(tree, "", "exec").co_consts)
-    except (OSError, SyntaxError):
+    except OSError, SyntaxError:
         return None
     is_same = any((it.co_code, it.co_names) == (code.co_code, code.co_names) for it in compiled)
     if not is_same or _REFLECTION.intersection(code.co_names):

@@ -110,7 +110,7 @@ def _sees_result(model: Callable[..., Any]) -> bool:
         # A decorator may add an argument, so the outer function counts.
         found = signature_of(model, follow_wrapped=False)
         found.bind("state", "operation", "result")
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     try:
         found.bind("state", "operation")
@@ -178,7 +178,7 @@ def _singletons(model: Callable[..., Any]) -> list[object]:
 def _if_possible(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
     try:
         return _yielded(model, state, operation, result, is_guess=True)
-    except (ScenarioError, TypeError):  # the latter if the result is no data
+    except ScenarioError, TypeError:  # the latter if the result is no data
         return []
 
 

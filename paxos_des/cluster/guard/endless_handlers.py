@@ -119,8 +119,7 @@ class HandlerTimer:
 
 def _is_excused(stack: Sequence[FrameType]) -> bool:
     """Return whether the time goes to a debugger, or to an import."""
-    monitoring = getattr(sys, "monitoring", None)
-    if monitoring and monitoring.get_tool(monitoring.DEBUGGER_ID):
+    if sys.monitoring.get_tool(sys.monitoring.DEBUGGER_ID):
         return True
     # Jupyter imports pydevd, the debugger of PyCharm and VS Code, even if nobody uses it.
     attached = getattr(sys.modules.get("pydevd"), "get_global_debugger", None)

@@ -77,6 +77,6 @@ def _loops(source: str) -> list[tuple[int, int]]:
 
     try:
         loops = [one for one in ast.walk(ast.parse(source)) if isinstance(one, ast.While | ast.For)]
-    except (SyntaxError, ValueError):  # the file has changed since it was imported
+    except SyntaxError, ValueError:  # the file has changed since it was imported
         return []
     return [(loop.lineno, loop.end_lineno or loop.lineno) for loop in sorted(loops, key=rank)]

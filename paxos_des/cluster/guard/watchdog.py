@@ -83,9 +83,7 @@ class Watchdog:
 
 @contextmanager
 def _without_collections() -> Iterator[None]:
-    """Python 3.11 can collect garbage while it makes the object for a frame of another thread. If
-    a finalizer or a callback then lets that thread go on, the process crashes or hangs.
-    """
+    """Keep finalizers and callbacks from running while this thread holds frames of another."""
     was_collecting = gc.isenabled()
     gc.disable()
     try:

@@ -2,13 +2,11 @@
 
 # ruff: noqa: ANN401 - any values
 
-import copy
 import marshal
 import pickle
 import sys
 from collections.abc import Callable
 from functools import wraps
-from operator import methodcaller
 from types import FunctionType
 from typing import Any
 
@@ -48,8 +46,6 @@ def prepare_shared_modules() -> None:
     """Patch them. Outside a node, they give the same results as before."""
     for kind in _unpicklers():
         patch(kind, {"find_class": knowing_sets(kind.find_class)})
-    if set in (copiers := vars(copy).get("_copy_dispatch", {})):  # until Python 3.13
-        patch(copiers, {set: methodcaller("copy")})  # `set.copy` would lose the order
     for name in sys.modules.keys() & _WITH_SETS_OF_TASKS:
         patch(sys.modules[name], {"set": StableSet})
 

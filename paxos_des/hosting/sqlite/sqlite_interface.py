@@ -219,7 +219,7 @@ def _callback(function: Callable[..., int | None], *types: Any) -> Any:
     def call(*arguments: Any) -> int:
         try:
             return function(*arguments) or 0
-        except (LookupError, OSError):  # its node does not run, or its folder is gone
+        except LookupError, OSError:  # its node does not run, or its folder is gone
             return failed
         except BaseException as error:  # noqa: BLE001 - it is raised when SQLite has returned
             calls.error = calls.error or error
@@ -255,7 +255,7 @@ def register_interface() -> Callable[[int], object] | None:
         # On Windows, a library does not show the functions of those that it has loaded.
         library = ctypes.CDLL("sqlite3.dll" if is_windows() else file)
         register, control = library.sqlite3_vfs_register, library.sqlite3_test_control
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         return None
     register(ctypes.byref(_tables()[1]), 0)
     # Made from its address, it does not count as a function of the C library.

@@ -208,9 +208,6 @@ def _in_imports() -> Table:
         "atexit": {"register": _register_in_import},
         "os": refused,
         os.name: refused,
-        # Python 3.11 has no audit event for a new thread.
-        "threading": {"_start_new_thread": gap_function("a thread")},
-        "_thread": {"start_new_thread": gap_function("a thread")},
     }
     return _merged(own, _ignored())
 

@@ -163,7 +163,6 @@ THREAD_FUNCTIONS: dict[str, dict[str, Any]] = {
         "enumerate": _all_threads,
         "active_count": lambda: len(_all_threads()),
         "_register_atexit": do_nothing,
-        "_start_new_thread": _start_new_thread,
         "_start_joinable_thread": gap_function("a thread"),
     },
     "_thread": {

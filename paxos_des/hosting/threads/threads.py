@@ -161,7 +161,7 @@ class Threads:
         # A name of the library's may hold an address. So choices name a thread by its code.
         code = getattr(thread, "function", None) or getattr(thread, "_target", None)
         kind = str(getattr(code, "__name__", type(thread).__name__))
-        if sys.version_info >= (3, 14) and thread._context is not None:
+        if thread._context is not None:
             return self._add(kind, partial(thread._context.run, thread.run), thread)
         return self._add(kind, thread.run, thread)
 
@@ -188,7 +188,7 @@ class Threads:
         me.leave_pools()
         try:
             function()
-        except (Killed, Abandoned):
+        except Killed, Abandoned:
             pass
         except BaseException as error:
             raise_if_from_outside(error)

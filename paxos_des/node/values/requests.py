@@ -8,7 +8,7 @@ _CLIENT = re.compile(r"client-\d+")
 _WORD = re.compile(r"(?!(None|True|False|-?[\d.]+(e-?\d+)?)$)[\w:./-]+")
 """A text that needs no quotes: it reads like no other value."""
 _DEPTH_MAX = 200
-"""Deeper lists are elided, because each level takes two of Python 3.11's 1,000 stack frames."""
+"""Deeper lists are elided, because each level takes two of Python's 1,000 stack frames."""
 
 
 def command_of(value: object) -> tuple[str, int, Any] | None:

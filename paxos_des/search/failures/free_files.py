@@ -99,7 +99,7 @@ def _reuse(file: Path, document: Mapping[str, Any]) -> bool:
         saved = read_document(file)
         if _essence(saved) != _essence(document):
             return False
-    except (InputError, KeyError, TypeError, AttributeError):  # damaged, or not a failure
+    except InputError, KeyError, TypeError, AttributeError:  # damaged, or not a failure
         return False
     if saved["found"].get(MADE_WITH) != document["found"].get(MADE_WITH):
         remove_page(file)

@@ -118,7 +118,7 @@ def unpack_order(text: str, scenario: Scenario, where: str) -> StepOrder:
         expander = zlib.decompressobj()
         content = expander.decompress(b64decode(text), BYTES_MAX)
         order = msgspec.json.decode(content if expander.eof else b"", type=StepOrder)
-    except (zlib.error, ValueError, RecursionError):
+    except zlib.error, ValueError, RecursionError:
         reject_file(where, "expected a compressed order of steps, got damaged text")
     known = set(scenario.node_names)
     for number, step in enumerate(order.steps, 1):

@@ -7,8 +7,6 @@ import pytest
 from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos import Acceptor, Leader
 
-pytestmark = pytest.mark.interpreter
-
 
 class Starts(Node):
     def on_start(self):

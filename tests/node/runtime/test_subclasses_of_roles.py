@@ -13,7 +13,6 @@ from paxos_des.paxos.messages import Accept, Accepted, Prepare, Promise, Request
 from paxos_des.search.exploring.exploration import explore
 from paxos_des.testing import LiveCluster
 
-pytestmark = pytest.mark.interpreter
 DUEL = Scenario.named("duel")
 BEATING = Scenario(requests=1, stop_when="horizon", horizon="3s", heartbeat_interval="1s")
 

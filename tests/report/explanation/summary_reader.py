@@ -289,7 +289,7 @@ class Reader:
             test = re.sub(rf"(?<![\w.]){re.escape(name)}(?![\w.])", lambda _, it=value: it, test)
         try:
             result = eval(test, {"__builtins__": {"len": len}})  # noqa: S307 - our own protocol
-        except (NameError, SyntaxError):  # a value is a message, or is abbreviated
+        except NameError, SyntaxError:  # a value is a message, or is abbreviated
             return
         assert bool(result) == (outcome == "true"), step
         self.checked["outcome"] += 1

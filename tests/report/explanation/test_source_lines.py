@@ -8,8 +8,6 @@ import pytest
 
 from paxos_des import Node, Scenario, VoteCast, simulate
 
-pytestmark = pytest.mark.interpreter
-
 
 class Note(NamedTuple):
     text: str

@@ -19,7 +19,6 @@ from paxos_des.report.page.page import page_of
 from paxos_des.search import Failure
 from paxos_des.testing import assert_fixed, assert_safe
 
-pytestmark = pytest.mark.interpreter
 FAILURES = Path(__file__).with_name("failures")
 
 

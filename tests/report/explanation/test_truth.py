@@ -20,7 +20,6 @@ from paxos_des.report.explanation.listing import Detail, Listing, text_of
 from paxos_des.report.explanation.step_words import StepWords
 from paxos_des.report.explanation.watching import story_for_steps
 
-pytestmark = pytest.mark.interpreter
 WATCHED = ("a", "b", "log", "votes", "seen")
 TEMPLATE = """\
 from collections import namedtuple

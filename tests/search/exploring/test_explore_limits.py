@@ -11,7 +11,6 @@ from paxos_des import Node, Scenario
 from paxos_des.search import explore, fuzz
 
 pytestmark = [
-    pytest.mark.interpreter,
     pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
 ]
 DUEL = Scenario.named("duel").replace(failed_acceptors=1)

@@ -1,7 +1,6 @@
 """When `explore` rejects ordinary code, the rewrite that it names tells correct from buggy code."""
 
 import re
-import sys
 from textwrap import indent
 
 import pytest
@@ -10,7 +9,6 @@ from paxos_des import Scenario
 from paxos_des.errors import InputError
 from paxos_des.search import explore
 
-pytestmark = pytest.mark.interpreter
 NODE = """
 import itertools, random
 import numpy as np
@@ -102,9 +100,6 @@ LOOP = "for turn, item in enumerate({}):\n    if turn: break\n    yield self.rec
      "itertools.combinations('abc', 2)", "itertools.pairwise('abc')"],
 )  # fmt: skip
 def test_an_iterator_that_cannot_be_copied_becomes_a_list(explored, iterator):
-    if sys.version_info < (3, 14) and "pairwise" not in iterator:
-        assert_works(explored, LOOP.format(iterator))
-        return
     with pytest.raises(InputError, match=iterator.partition("(")[0]):
         explored(LOOP.format(iterator))
     item, *wrappers = advised(explored, LOOP.format(iterator))

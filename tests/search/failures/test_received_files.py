@@ -16,7 +16,6 @@ from paxos_des.search.failures.shell_commands import given_words, scenario_words
 from paxos_des.search.failures.tokens import token_of
 from paxos_des.testing.failures import assert_fixed
 
-pytestmark = pytest.mark.interpreter
 MARK = Path("IMPORTED")
 GUEST = """
 from pathlib import Path

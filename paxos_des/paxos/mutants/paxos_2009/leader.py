@@ -222,14 +222,14 @@ class Leader2009(Node2009):
 
     # Heartbeats.
 
-    def _send_heartbeats(self) -> Generator[Timer, None, None]:
+    def _send_heartbeats(self) -> Generator[Timer]:
         while True:
             yield BEAT
             self.set_timer_us(BEAT, self.settings.heartbeat_interval_us)
             if self.is_primary and self.peers:
                 self.send(self.peers, Heartbeat())
 
-    def _listen_for_heartbeats(self) -> Generator[Timer, None, None]:
+    def _listen_for_heartbeats(self) -> Generator[Timer]:
         while True:
             yield SILENCE
             self._await_heartbeat()
