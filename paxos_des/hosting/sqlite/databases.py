@@ -208,7 +208,7 @@ class _Connection(sqlite3.Connection):
             session.files.dropped.append(close)  # the time of a collection must not change the run
         else:
             with suppress(sqlite3.Error):
-                close()  # Python 3.13 would warn
+                close()  # Python would warn
 
 
 def _checked(method: Any) -> Any:
