@@ -127,7 +127,7 @@ def test_a_function_silences_a_kind_or_raises_it(tool):
 def test_a_raised_warning_keeps_the_result_and_hides_no_violation():
     with pytest.raises(LostWriteWarning) as raised:
         simulate("own", error="unchecked-write", **planted("unchecked-write"))
-    assert raised.value.result.verdict == "ok"
+    assert raised.value.result.verdict == "unknown"
     keys = Mistake(MISTAKES["ignored-result"].body + "invariant = (bool,)").write("both.py")
     run = simulate("own", error="all", **keys)
     assert (run.verdict, kinds_of(run.diagnostics)) == ("violated", {"unused-member"})
