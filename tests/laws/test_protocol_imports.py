@@ -96,6 +96,16 @@ def test_a_module_of_a_package_hides_nothing_of_python(name, protocol):
     assert verdict(protocol) == "ok"
 
 
+def test_a_python_behind_a_symbolic_link_knows_its_own_modules(tmp_path_factory, monkeypatch):
+    write_kit({"__init__": "", "logging": "raise AssertionError", "part": "import logging"})
+    link = tmp_path_factory.mktemp("versions") / "python"
+    link.symlink_to(sys.base_prefix)
+    monkeypatch.setenv("PYTHONHOME", str(link))
+    script = "import paxos_des; assert paxos_des.simulate('own', protocol='kit/part.py').ok"
+
+    subprocess.run([sys.executable, "-c", script], check=True)
+
+
 def test_importing_and_running_add_no_finder():
     write("solo.py", CODES["ok"])
     script = (
