@@ -88,6 +88,7 @@ def other_values(protocol):
     return found
 
 
+@pytest.mark.unbudgeted("fixed bug")
 @pytest.mark.parametrize("protocol", OFF_SWITCHES)
 def test_another_value_removes_only_the_kinds_that_the_report_names(protocol):
     usual, removing = set(planned_kinds(searched(protocol, {}))), set()
