@@ -41,7 +41,7 @@ def test_caught():
     with pytest.raises(SafetyViolation, match="count"):
         assert_safe(simulate(SCENARIO, seed=1))
 
-@pytest.mark.xfail
+@pytest.mark.xfail  # a user expects this failure, so it needs no explanation
 def test_expected():
     assert_safe(simulate(SCENARIO, seed=1))
 

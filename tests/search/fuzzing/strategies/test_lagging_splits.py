@@ -23,10 +23,10 @@ class Touchy:
     number: int
 
     def __eq__(self, other):
-        raise NotImplementedError
+        raise NotImplementedError  # the search must not compare stored values
 
     def __bool__(self):
-        raise NotImplementedError
+        raise NotImplementedError  # nor test their truth
 
     __hash__ = object.__hash__
 
