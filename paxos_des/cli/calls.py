@@ -15,6 +15,10 @@ from paxos_des.cli.verbosity import is_verbose, verbosity
 from paxos_des.errors import InputError, describe_input, mismatch, printable
 from paxos_des.support.diagnostics import Policy, current_reporter
 from paxos_des.support.garbage import importing
+lazy from paxos_des.cli.console import only_data
+lazy from paxos_des.cli.outputs import checked_files
+lazy from paxos_des.scenario.protocol_name import protocol_name
+lazy from paxos_des.scenario.protocols import import_plugins
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 _PRINTABLE = ("trace", "html", "svg", "csv")
@@ -41,8 +45,6 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}
     with _output_of(params), verbosity(verbose=params.pop("verbose", False)):
         with importing():
-            from paxos_des.cli.outputs import checked_files  # noqa: PLC0415 - not for `--help`
-
             _name_protocol(command, params)
             function = getattr(import_module(f"{__package__}.{command}"), command)
         if command in _IN_REAL_TIME and params["max_seconds"] is not None:
@@ -64,8 +66,6 @@ def _name_protocol(command: str, params: dict[str, Any]) -> None:
                 raise InputError(mismatch("protocol", "one", both))
             params[key], params["protocol"] = None, given
     if _PYTHON_FILE.search(given := str(params.get("protocol"))):
-        from paxos_des.scenario.protocol_name import protocol_name  # noqa: PLC0415 - `--help` does without
-
         name = protocol_name(given, "protocol")
         if command != "sweep":  # which prints a command with the protocol as it was given
             params["protocol"] = name
@@ -84,16 +84,12 @@ def _output_of(params: dict[str, Any]) -> AbstractContextManager[None]:
     if len(printing) > 1:
         message = f"{printing[0]} and {printing[1]} cannot both write to standard output"
         raise InputError(message)
-    from paxos_des.cli.console import only_data  # noqa: PLC0415 - `--help` does without
-
     return only_data()
 
 
 def _import_plugins(modules: Sequence[str]) -> None:
     """Import modules that register protocols: as `python -m` does, first from this folder."""
     if modules:
-        from paxos_des.scenario.protocols import import_plugins  # noqa: PLC0415 - `--help` does without
-
         if "" not in sys.path:
             sys.path.insert(0, "")
         with redirect_stdout(sys.stderr):  # what a plugin prints is no part of our output

@@ -18,9 +18,15 @@ from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
 from io import StringIO
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TextIO
+from typing import Any, TextIO
+lazy from tempfile import TemporaryDirectory
 
 import msgspec
+lazy from rich.console import Console
+lazy from rich.progress import Progress as Lines
+lazy from rich.progress import TextColumn, TimeRemainingColumn
+lazy from rich.table import Column, Table
+lazy from rich.text import Text
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cli.options import STANDARD_OUTPUT, wrap_command
@@ -28,9 +34,6 @@ from paxos_des.errors import printable
 from paxos_des.report.layout import wrap_line
 from paxos_des.support.diagnostics import current_reporter
 from paxos_des.support.shell_words import is_windows
-
-if TYPE_CHECKING:
-    from rich.console import Console
 
 EXIT_CODES: Mapping[Verdict, int] = {"ok": 0, "violated": 1, "unknown": 3}
 
@@ -79,8 +82,6 @@ def file_for(path: Path) -> Iterator[Path]:
     if not is_standard_output(path):
         yield path
         return
-    from tempfile import TemporaryDirectory  # noqa: PLC0415 - few commands need it
-
     with TemporaryDirectory() as folder:
         yield (file := Path(folder, "output"))
         output = _DATA_OUTPUT.get()
@@ -112,9 +113,6 @@ def print_text(*paragraphs: str) -> None:
 
 def print_table(rows: Iterable[Row]) -> None:
     """Print rows whose columns are aligned; at a terminal, the last column is wrapped."""
-    from rich.table import Table  # noqa: PLC0415 - see above
-    from rich.text import Text  # noqa: PLC0415
-
     cells = [[printable(cell) for cell in row] for row in rows]
     if not cells:
         return
@@ -177,13 +175,11 @@ def output_width() -> int:
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else _UNLIMITED
 
 
-def _console() -> "Console":
+def _console() -> Console:
     """Return a console that renders text for standard output; use `capture` to get that text.
 
     Rich never gets the real stream, because it turns a closed pipe into exit code 1.
     """
-    from rich.console import Console  # noqa: PLC0415 - see above
-
     is_terminal = sys.stdout.isatty()
     return Console(
         file=StringIO(),
@@ -318,11 +314,6 @@ def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
     if not sys.stderr.isatty():
         yield Progress(unit, every_s)
         return
-    from rich.console import Console  # noqa: PLC0415 - see above
-    from rich.progress import Progress as Lines  # noqa: PLC0415
-    from rich.progress import TextColumn, TimeRemainingColumn  # noqa: PLC0415
-    from rich.table import Column  # noqa: PLC0415
-
     console = Console(stderr=True)
     if console.is_dumb_terminal or not console.width:  # Rich takes COLUMNS=0 literally
         console.size = shutil.get_terminal_size()

@@ -17,6 +17,7 @@ from click.shell_completion import CompletionItem
 
 from paxos_des.errors import describe_input
 from paxos_des.support.shell_words import is_windows
+lazy from paxos_des.support.files import output_path
 
 PACKAGE = Path(__file__).parents[1]
 SCENARIOS, MUTANTS = "scenario/presets/*.toml", "paxos/mutants/schedules/*.json"
@@ -138,8 +139,6 @@ def input_file(text: str) -> Path:
 
 
 def picture_file(text: str, form: str = "svg") -> Path:
-    from paxos_des.support.files import output_path  # noqa: PLC0415 - `--help` needs no msgspec
-
     return output_path(output_name(text), form)
 
 

@@ -15,6 +15,7 @@ from paxos_des.support.outputs import (
     claiming_outputs,
     require_not_output,
 )
+lazy from paxos_des.search.failures.trust import admit_scenario
 
 Writers = Mapping[Callable[[Path], object], Path | None]
 """Functions that write a file, each with its path, or with None if it is not wanted."""
@@ -43,8 +44,6 @@ def checked_files(command: str, params: dict[str, Any]) -> Iterator[None]:
         if params.get("file"):
             require_not_output(params["file"])
         if params.get("trust") is False and params.get("scenario"):
-            from paxos_des.search.failures.trust import admit_scenario  # noqa: PLC0415 - `run` does without
-
             admit_scenario(params["scenario"])
         yield
 

@@ -11,6 +11,7 @@ from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError
 from paxos_des.sim.describe import MOVED_TIMERS
 from paxos_des.support.time_limit import TimeIsUp
+lazy from paxos_des.report.explanation.explain import explanation_of
 
 if TYPE_CHECKING:
     from paxos_des.report.explanation.explain import Explanation
@@ -43,8 +44,6 @@ def _summary(run: Run) -> "Explanation | None":
     violation = run.first_violation
     if violation is None or violation.runaway or run.stats.events > EVENTS_MAX:
         return None
-    from paxos_des.report.explanation.explain import explanation_of  # noqa: PLC0415 - few runs fail
-
     with suppress(InputError, TimeIsUp), quiet_nodes():
         told = explanation_of(run)
         return told if told.found and told.found.calls else None

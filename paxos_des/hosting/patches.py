@@ -14,7 +14,7 @@ C_FUNCTION: Any = vars(ctypes)["_CFuncPtr"]
 """Its `__call__` reaches a function of C also in a node: see `real_objects`."""
 _TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 _IMMUTABLE = 1 << 8  # a flag of classes that are written in C
-ABSENT = object()
+ABSENT = sentinel("ABSENT")
 _UNDO = ExitStack()
 
 

@@ -14,6 +14,7 @@ from paxos_des.scenario.parse import located, unparse_duration
 from paxos_des.scenario.sample_keys import SampleKeys
 from paxos_des.sim import delays
 from paxos_des.sim.delays import Constant, Delay, Empirical, Quantiles
+lazy from paxos_des.scenario.measured.sample_file import read_delay
 
 _KINDS: dict[str, Any] = {
     name: getattr(delays, name.capitalize())
@@ -32,9 +33,6 @@ def parse_delay(found: object, where: str, *, is_link: bool = True) -> Delay:
         if isinstance(found, str):
             return _of_text(found)
         if isinstance(found, Mapping):
-            # Few scenarios need its patterns, which take long to compile.
-            from paxos_des.scenario.measured.sample_file import read_delay  # noqa: PLC0415
-
             return read_delay(parse.convert(found, SampleKeys, ""), is_link=is_link)
     except ScenarioError as error:
         message = str(error).removeprefix("delay: ").removeprefix("delay, ")

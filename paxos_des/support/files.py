@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import msgspec
+lazy from filelock import lock_descriptor
 
 from paxos_des.errors import (
     FailureError,
@@ -53,8 +54,6 @@ def lock(descriptor: int) -> bool:
     they end a little later; until then, the lock cannot be taken. On Windows, a locked file can be
     read only through this descriptor.
     """
-    from filelock import lock_descriptor  # noqa: PLC0415 - it imports asyncio, which takes long
-
     try:
         return lock_descriptor(descriptor, blocking=False)
     except OSError as error:

@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+lazy from charset_normalizer import from_bytes
+
 from paxos_des.errors import InputError
 from paxos_des.support.diagnostic_kinds import InputWarning
 from paxos_des.support.diagnostics import Diagnostic, warn
@@ -105,8 +107,6 @@ def _decode(content: bytes, code_pages: list[str]) -> str:
     if not is_wide:
         with suppress(UnicodeDecodeError):
             return content.decode()
-    from charset_normalizer import from_bytes  # noqa: PLC0415 - few files need it
-
     allowed = _UNICODE + (_UTF_16_WITHOUT_MARK if is_wide else code_pages)
     # Tables are mostly digits and punctuation, which the default threshold rejects as noise.
     match = from_bytes(content, cp_isolation=allowed, threshold=math.inf).best()

@@ -9,6 +9,10 @@ from concurrent.futures import CancelledError, Executor
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any
 
+lazy import dask.config
+lazy import distributed
+lazy from distributed.comm import CommClosedError
+
 from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.support.child_processes import ignore_sigint_in_children
 from paxos_des.support.extras import require_packages
@@ -57,15 +61,13 @@ def dask_executor(
         If Dask is not installed, no scheduler responds, or the connection to it is lost.
     """
     require_packages("--dask", "distributed")
-    import distributed  # noqa: PLC0415 - it takes a second, and few need it
-
     logging.disable(logging.CRITICAL)  # Dask logs what it also raises
     try:
         with ignore_sigint_in_children():
-            cluster = _local_cluster(distributed, jobs) if address == "local" else None
+            cluster = _local_cluster(jobs) if address == "local" else None
         with nullcontext() if cluster is None else cluster:
             if cluster is None:
-                client = _connect(distributed, address)
+                client = _connect(address)
             else:
                 client = distributed.Client(cluster, set_as_default=False)
             with client, _reporting_lost_scheduler(client), _watching(client, tell):
@@ -74,10 +76,8 @@ def dask_executor(
         logging.disable(logging.NOTSET)
 
 
-def _local_cluster(distributed: Any, jobs: int) -> Any:  # noqa: ANN401 - Dask has no types
+def _local_cluster(jobs: int) -> Any:  # noqa: ANN401 - Dask has no types
     """Start workers with the hash seed of this process, so that sets have the same order."""
-    import dask.config  # noqa: PLC0415 - an optional dependency
-
     given = os.environ.get(_HASH_SEED)
     settings = {}
     if given:
@@ -100,8 +100,6 @@ def _local_cluster(distributed: Any, jobs: int) -> Any:  # noqa: ANN401 - Dask h
 @contextmanager
 def _reporting_lost_scheduler(client: Any) -> Iterator[None]:  # noqa: ANN401 - Dask has no types
     """Name the scheduler if it is gone. What Dask raises depends on the call that notices."""
-    from distributed.comm import CommClosedError  # noqa: PLC0415 - an optional dependency
-
     address = client.scheduler.address
     try:
         yield
@@ -132,7 +130,7 @@ def _watching(client: Any, tell: Callable[[str], object]) -> Iterator[None]:  # 
         ended.set()
 
 
-def _connect(distributed: Any, address: str) -> Any:  # noqa: ANN401 - Dask has no types
+def _connect(address: str) -> Any:  # noqa: ANN401 - Dask has no types
     try:
         if address.startswith("tcp:") or "://" not in address:
             _check_greeting(*distributed.comm.get_address_host_port(address))

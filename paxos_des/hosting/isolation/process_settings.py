@@ -32,7 +32,7 @@ from typing import Any
 Values = dict[Any, Any]
 """By the name of a setting, by ("environ", name), or by a logger or handler."""
 _Access = tuple[Callable[[], Any], Callable[[Any], object]]
-_ABSENT = object()
+_ABSENT = sentinel("_ABSENT")
 
 
 def _variable(module: ModuleType, name: str) -> _Access:

@@ -27,7 +27,7 @@ from paxos_des.hosting.threads.threads import Threads, Values
 from paxos_des.support.live_objects import live_objects
 
 _Real: Any = threading.local
-_ABSENT: Any = object()
+_ABSENT: Any = sentinel("_ABSENT")
 _identity = object.__hash__  # unlike `id`, it is no audit event
 
 

@@ -6,7 +6,7 @@ from operator import is_
 from typing import Any
 
 _ITEMS_MAX = 2**15
-_MISSING = object()
+_MISSING = sentinel("_MISSING")
 
 
 class ItemCache:

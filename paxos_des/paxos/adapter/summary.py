@@ -6,6 +6,7 @@ from paxos_des.paxos.adapter.progress import scarce_slots
 from paxos_des.paxos.messages import KINDS, OF_QUORUM_CHECKS
 from paxos_des.paxos.settings import settings_of
 from paxos_des.scenario.scenario import Scenario, pluralize
+lazy from paxos_des.paxos.adapter.stall_watch import StallWatch
 
 PARTS = {
     "client_retry_us": "waiting for the client to try the right leader, or to retry after a lost "
@@ -64,8 +65,6 @@ def _watch_stalls(cluster: Cluster) -> StallReasons | None:
     settings = settings_of(cluster.scenario)
     has_two_quorums = settings.quorums.kind != "majority" and settings.phase1 == "stable"
     if has_two_quorums or settings.reads == "lease" or settings.reconfiguration_lag != "never":
-        from paxos_des.paxos.adapter.stall_watch import StallWatch  # noqa: PLC0415 - few runs need it
-
         return StallWatch(cluster).reasons
     return None
 

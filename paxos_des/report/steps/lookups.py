@@ -53,7 +53,7 @@ class UnknownValueError(Exception):
     """Only running code would tell the value of an expression."""
 
 
-METHOD = object()
+METHOD = sentinel("METHOD")
 """The value of an attribute that is a method."""
 _FIELD_GETTERS = (MemberDescriptorType, type(Expression.node))  # of slots, and of named tuples
 _MAPPINGS = (dict, OrderedDict, MappingProxyType)

@@ -59,7 +59,7 @@ _WRAPPERS = {
 """Classes whose objects only refer to others, by these attributes."""
 _PLAIN_CONTAINERS = frozenset((dict, types.MappingProxyType, list, tuple, set, frozenset))
 """Iterating over one of these shows all that it holds."""
-_MISSING = object()
+_MISSING = sentinel("_MISSING")
 
 Look = Callable[[], list[Any]]
 """Returns what an object holds at present."""

@@ -9,6 +9,7 @@ import matplotlib as mpl
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+lazy from matplotlib import pyplot as plt
 
 from paxos_des.support.file_formats import FIGURE_FORMATS
 from paxos_des.support.files import write_bytes
@@ -63,8 +64,6 @@ def new_figure(rows: int = 1, height_in: float = HEIGHT_IN) -> tuple[Figure, Any
 
 def pyplot_axes() -> Axes:
     """Return the axes of a new figure that notebooks, `plt.show` and `plt.savefig` know."""
-    from matplotlib import pyplot as plt  # noqa: PLC0415 - other figures need no backend
-
     # Outside of the style, whose end would undo the settings of a notebook's backend.
     figure = plt.figure(
         figsize=(WIDTH_IN, HEIGHT_IN), dpi=150, layout="constrained", FigureClass=SweepFigure
