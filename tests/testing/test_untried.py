@@ -7,7 +7,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from sizes import sized
 
 from paxos_des import Node, NotSimulatedError, Scenario, simulate
-from paxos_des.cluster.unused_functions import UnusedMethods
+from paxos_des.cluster.advice.unused_functions import UnusedMethods
 from paxos_des.errors import SimulatorError
 from paxos_des.paxos import Acceptor, Leader
 from paxos_des.paxos.basic_proposer import BasicProposer

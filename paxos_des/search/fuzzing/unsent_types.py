@@ -8,7 +8,7 @@ from collections.abc import Collection
 from inspect import isfunction
 from types import FunctionType
 
-from paxos_des.cluster.unused_functions import FirstCalls
+from paxos_des.cluster.advice.unused_functions import FirstCalls
 from paxos_des.names import is_of_package
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.scenario.scenario import Scenario

@@ -5,7 +5,7 @@ import inspect
 import pytest
 
 from paxos_des import Node, Scenario
-from paxos_des.cluster.unused_functions import UnusedFunctions
+from paxos_des.cluster.advice.unused_functions import UnusedFunctions
 from paxos_des.search.fuzzing.fuzz import fuzz
 
 

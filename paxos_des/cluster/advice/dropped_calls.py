@@ -29,12 +29,12 @@ from typing import NamedTuple
 
 from simpy import Timeout
 
+from paxos_des.cluster.advice.call_sites import CallSite, SourceFile, Use, source_file
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.node_env.node_environment import NodeEnvironment
-from paxos_des.support.call_sites import CallSite, SourceFile, Use, source_file
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.monitoring import monitor
 from paxos_des.support.reachable_code import code_of, nested_code

@@ -1,0 +1,1 @@
+"""Warnings about a user's code. These modules may read it, but they never change what runs."""
