@@ -4,7 +4,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from paxos_des import UNKNOWN, Node, Request
-from paxos_des.node import TimerLoop, wake_loop
+from paxos_des.node import TimerLoop
 from paxos_des.paxos.leader import Leader
 
 
@@ -92,14 +92,11 @@ class Wakes(Node):
         self.timer_loops = (TimerLoop("ticker", ticks),)
         self.set_timer("tick", 0.5)
 
-    def on_timer(self, timer):
-        self.emit(Hello())
-        wake_loop(self, timer)
-
 
 def ticks(node):
     while True:
         yield "tick"
+        node.emit(Hello())
         node.set_timer("tick", 0.5)
 
 

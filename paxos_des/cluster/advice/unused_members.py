@@ -6,7 +6,8 @@ from inspect import getattr_static
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.node.runtime import messages
-from paxos_des.node.runtime.own_methods import calls, own_methods, replaced_by_run
+from paxos_des.node.runtime.handlers import has_own_method
+from paxos_des.node.runtime.own_methods import calls, replaced_by_run
 from paxos_des.node.runtime.typos import misspelt_members
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import ReachableCode, code_of
@@ -23,7 +24,7 @@ def unused_members(kind: type[Node], *, is_role: bool) -> tuple[str, ...]:
 
 def _disabled_by_run(kind: type[Node], *, is_role: bool) -> Iterator[str]:
     """Yield a warning for each inherited handler that the class's `run` disables."""
-    if is_role and not own_methods(kind).has_run:
+    if is_role and not has_own_method(kind, "run", 0):
         return
     harmless = {"on_request"}  # of the built-in handlers; a role's `on_message` takes requests
     if is_role and calls(kind, "receive"):  # `run` is meant to handle the messages
@@ -52,7 +53,7 @@ def _misplaced(kind: type[Node]) -> Iterator[str]:
 
 def _missed_requests(kind: type[Node]) -> Iterator[str]:
     name = kind.__name__
-    if own_methods(kind).has_on_request:
+    if has_own_method(kind, "on_request", 1):
         dispatch = ReachableCode(kind.on_message, follows_classes=False)
         if id(messages.Request) in dispatch.objects and not dispatch.may_use("on_request"):
             yield f"{name}.on_message never receives a Request, because on_request takes them all"

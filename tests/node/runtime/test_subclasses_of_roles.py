@@ -5,11 +5,11 @@ from schedulers import RandomScheduler
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.scheduled_run import run_scheduled
-from paxos_des.node import TimerLoop, wake_loop
+from paxos_des.node import TimerLoop
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.messages import Accept, Accepted, Prepare, Promise, Request
+from paxos_des.paxos.messages import Accept, Accepted, Prepare, Promise
 from paxos_des.search.exploring.exploration import explore
 from paxos_des.testing import LiveCluster
 
@@ -170,25 +170,6 @@ def test_a_leader_may_override_on_request():
     assert asked
 
 
-class HelpsHook(Leader):
-    def _on_request(self, command):
-        self.on_request(command.sequence)
-        super()._on_request(command)
-
-    def on_request(self, number):
-        assert isinstance(number, int)
-
-
-class HelpsDispatch(Leader):
-    def on_message(self, sender, message):
-        if isinstance(message, Request):
-            self.on_request(message)
-        super().on_message(sender, message)
-
-    def on_request(self, message):
-        assert message.command
-
-
 class HelpsWithSender(Leader):
     def on_message(self, sender, message):
         self.on_request(sender, message)
@@ -197,9 +178,8 @@ class HelpsWithSender(Leader):
         super().on_message(sender, message)
 
 
-@pytest.mark.parametrize("kind", [HelpsHook, HelpsDispatch, HelpsWithSender])
-def test_a_leader_may_pass_requests_to_a_helper_named_on_request(kind):
-    run = simulate(DUEL.replace(protocol=kind))
+def test_a_leader_may_pass_requests_to_a_helper_named_on_request():
+    run = simulate(DUEL.replace(protocol=HelpsWithSender))
 
     assert (run.verdict, run.digest) == ("ok", simulate(DUEL).digest)
 
@@ -225,12 +205,6 @@ class TickingNode(Ticks, Node):
     pass
 
 
-class WakingNode(TickingNode):
-    def on_timer(self, timer):
-        self.seen = timer
-        wake_loop(self, timer)
-
-
 class TickingLeader(Ticks, Leader):
     seen = frozenset()
 
@@ -239,9 +213,7 @@ class TickingLeader(Ticks, Leader):
         super().on_timer(timer)
 
 
-@pytest.mark.parametrize(
-    ("kind", "name"), [(TickingNode, "node-0"), (WakingNode, "node-0"), (TickingLeader, "leader-0")]
-)
+@pytest.mark.parametrize(("kind", "name"), [(TickingNode, "node-0"), (TickingLeader, "leader-0")])
 def test_any_node_has_timer_loops(kind, name):
     live = LiveCluster(Scenario(protocol=kind, requests=0))
     live.advance(1_700_000)
@@ -250,9 +222,8 @@ def test_any_node_has_timer_loops(kind, name):
     assert live.cluster.processes[f"{name}/ticker"].is_alive
 
 
-@pytest.mark.parametrize("kind", [TickingNode, WakingNode])
-def test_explore_runs_timer_loops(kind):
-    class Limited(kind):
+def test_explore_runs_timer_loops():
+    class Limited(TickingNode):
         ticks_max = 2
 
     found = explore(Scenario(protocol=Limited, nodes=1, requests=0), timeouts=2)

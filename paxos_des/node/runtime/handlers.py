@@ -1,0 +1,49 @@
+"""Which handlers a node class has, and whether it has `run`.
+
+The answers come from the class and its bases alone. What its code mentions plays no part, because
+the name of a helper must not decide what runs.
+"""
+
+from inspect import ismethoddescriptor
+
+from paxos_des.names import is_of_package
+from paxos_des.node import Node
+from paxos_des.support.code_caches import code_cache
+from paxos_des.support.deferred_code import accepts
+
+_REPLACEABLE = ("on_start", "on_restart", "on_message", "on_request")
+
+
+def has_main_process(kind: type) -> bool:
+    """Return whether a class has `run`. The simulator starts it, unless `on_start` does."""
+    return getattr(kind, "run", None) is not None
+
+
+def written_handlers(kind: type[Node]) -> list[str]:
+    """Return the handlers that a class overrides, of those that `run` can replace."""
+    return [name for name in _REPLACEABLE if getattr(kind, name) is not getattr(Node, name)]
+
+
+@code_cache(maxsize=256)
+def handlers_beside_run(kind: type[Node]) -> frozenset[str]:
+    """Return the handlers that the simulator calls although it starts `run`: all that the user has
+    written, except those inherited from a base class without `run`.
+    """
+    bases = kind.__mro__
+    home = max((index for index, base in enumerate(bases) if "run" in vars(base)), default=0)
+    own = [vars(base) for base in bases[: home + 1] if not is_of_package(base)]
+    found = {name for name in written_handlers(kind) if any(name in members for members in own)}
+    if "on_start" in found and kind.on_restart is Node.on_restart:
+        found.add("on_restart")
+    return frozenset(found)
+
+
+@code_cache(maxsize=512)
+def has_own_method(kind: type[Node], name: str, arguments: int) -> bool:
+    """Return whether the user's part of a role has a method that takes so many arguments."""
+    if not any(name in vars(base) for base in kind.__mro__ if not is_of_package(base)):
+        return False
+    method = getattr(kind, name)
+    # `inspect` finds no signature for a decorator that is written as a class.
+    is_decorator = ismethoddescriptor(method) and not hasattr(method, "__wrapped__")
+    return (is_decorator and callable(method)) or accepts(method, 1 + arguments)
