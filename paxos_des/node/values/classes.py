@@ -17,6 +17,8 @@ Fact = TypeVar("Fact")
 SIMPLE = frozenset((type(None), bool, int, float, str, bytes))
 SCALARS = SIMPLE | {Decimal, UUID, date, datetime, time, timedelta}
 """Classes whose objects have no parts, and cannot change."""
+MAPPINGS = (dict, frozendict)
+"""The built-in mappings. Neither is a subclass of the other, but both are data in the same way."""
 INTEGERS = range(-(2**63), 2**64)
 """Those that JSON can have here."""
 
