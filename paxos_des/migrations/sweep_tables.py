@@ -63,10 +63,7 @@ def warn_of_wrong_numbers(
 ) -> None:
     if "unobserved" not in columns and any(map(may_stop_clients, scenarios)):
         text = "an earlier version made this table, and its numbers are wrong if a client was down"
-        warn(
-            Diagnostic("biased-measurement", where, f"{where}: {text}; run the sweep again"),
-            category=UserWarning,
-        )
+        warn(Diagnostic("biased-measurement", where, f"{where}: {text}; run the sweep again"))
 
 
 def may_stop_clients(keys: Mapping[str, Any]) -> bool:

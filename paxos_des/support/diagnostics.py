@@ -203,12 +203,9 @@ def current_reporter() -> Reporter:
 
 def warn(
     *diagnostics: Diagnostic,
-    category: type[Warning] | None = None,
     quiet: Collection[str] = QUIET_KINDS,
 ) -> None:
-    """Report diagnostics, once per command or call. The `quiet` kinds give no Python warning.
-    `category` keeps the class that a release has used.
-    """
+    """Report diagnostics, once per command or call. The `quiet` kinds give no Python warning."""
     if not diagnostics:  # as after most runs
         return
     with reporting() as reporter:
@@ -218,12 +215,12 @@ def warn(
             if one.kind in (*quiet, *outermost.quiet_kinds):
                 outermost.unshown.append(one)
             else:
-                warnings.warn(_warning(one.text, one, category), stacklevel=_level_of_user())
+                warnings.warn(_warning(one.text, one), stacklevel=_level_of_user())
     reporter.raise_errors()  # inside a tool, no kind is fatal for this reporter
 
 
-def _warning(text: str, of: Diagnostic, category: type[Warning] | None = None) -> Any:  # noqa: ANN401 - it gets attributes
-    warning: Any = (category or KINDS[of.kind].category)(text)
+def _warning(text: str, of: Diagnostic) -> Any:  # noqa: ANN401 - it gets attributes
+    warning: Any = KINDS[of.kind].category(text)
     warning.diagnostic = of
     return warning
 

@@ -13,7 +13,6 @@ from pathlib import Path
 lazy from charset_normalizer import from_bytes
 
 from paxos_des.errors import InputError
-from paxos_des.support.diagnostic_kinds import InputWarning
 from paxos_des.support.diagnostics import Diagnostic, warn
 
 DATA_BYTES_MAX = 2**26
@@ -38,7 +37,7 @@ _FORMULA = re.compile(r"(?![+-](\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\Z)'*\s*[=+@-]", 
 
 def warn_about_input(message: str, kind: str = "input-assumption") -> None:
     """Report a diagnostic that needs no run. Its message starts with its subject."""
-    warn(Diagnostic(kind, message.partition(": ")[0], message), category=InputWarning)
+    warn(Diagnostic(kind, message.partition(": ")[0], message))
 
 
 def decode_text(

@@ -338,10 +338,5 @@ def stop_tracing() -> None:
     is_observed = _internal("internal.observability", "observability_enabled")
     if is_observed is not None and is_observed():
         return  # the same tracer finds the coverage that the user has asked for
-    if type(getattr(sys.gettrace(), "__self__", None)).__module__.startswith("hypothesis."):
-        sys.settrace(None)
-    if branches := sys.modules.get("hypothesis.internal.branches"):  # as in version 6.178
+    if branches := sys.modules.get("hypothesis.internal.branches"):
         vars(branches)["_collecting_lines"] = None
-    for tool in range(6):
-        if sys.monitoring.get_tool(tool) == "scrutineer":
-            sys.monitoring.set_events(tool, 0)

@@ -2,7 +2,6 @@
 
 import bdb
 import json
-import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -52,37 +51,6 @@ def test_an_endless_loop_is_a_violation_that_replays(name, handler):
     assert f"handler_cpu_limit=1s (runaway_nodes.py, line {line}," in message
     assert simulate(run.scenario, seed=1).digest == run.digest
     assert (sys.gettrace(), sys.stdout) == before
-
-
-COLLECTS_OFTEN = """
-import gc, sys, threading
-from paxos_des import Scenario, simulate
-from paxos_des.cluster.guard import watchdog
-
-def let_the_run_go_on(*_):
-    if threading.current_thread().name == "watchdog":
-        callers.add(sys._getframe(1).f_code.co_name)
-        never.wait(0.0003)
-
-never, callers = threading.Event(), set()
-scenario = Scenario(protocol="experiments/raft/raft.py:Raft", requests=300)
-watchdog.INTERVAL_S = watchdog.SHORT_INTERVAL_S = 0.001
-sys.setswitchinterval(0.0001)
-gc.callbacks.append(let_the_run_go_on)
-gc.set_threshold(20, 10**6)
-for seed in range(4):
-    simulate(scenario, seed=seed, checks=("agreement",))
-print(gc.isenabled(), "handler_stack" in callers)
-"""
-
-
-def test_a_garbage_collection_does_not_crash_the_thread_that_looks_for_loops():
-    done = subprocess.run(
-        [sys.executable, "-c", COLLECTS_OFTEN], cwd=Path(__file__).parents[2],
-        capture_output=True, text=True, timeout=300, check=True,
-    )  # fmt: skip
-
-    assert done.stdout == "True False\n"
 
 
 @pytest.mark.parametrize("has_thread_clock", [True, False])

@@ -19,15 +19,21 @@ def test_live_within_is_not_checked_if_a_preset_has_the_adversarial_pump(tmp_pat
     assert scenario.liveness_deadline_us is None
 
 
-def test_only_files_may_have_the_keys_of_the_first_release():
+WHOLE = {key: value for key, value in Scenario().to_dict().items() if key != "max_slots"}
+
+
+@pytest.mark.parametrize("keys", [{"values": 2}, {"timer_rules": "v1"}, WHOLE | {"slots": 2}])
+def test_only_files_may_have_removed_keys(keys):
     with pytest.raises(InputError, match="unknown key"):
-        Scenario(values=2)
+        Scenario(**keys)
+    with pytest.warns(UserWarning, match=next(reversed(keys))):
+        Scenario.from_dict(keys, where="file")
 
 
-def test_an_example_that_a_release_has_printed_still_runs():
-    assert Scenario(requests=2, rules=4) == Scenario(requests=2)
-    with pytest.warns(UserWarning, match="timer_rules"):
-        assert Scenario(requests=2, timer_rules="v1") == Scenario(requests=2)
+def test_a_printed_example_keeps_the_version_of_its_rules():
+    assert Scenario(requests=2, rules=Scenario.rules) == Scenario(requests=2)
+    with pytest.warns(UserWarning, match="rules"):
+        assert Scenario(requests=2, rules=3) == Scenario(requests=2)
 
 
 def test_a_plan_may_vary_old_keys(tmp_path):

@@ -4,12 +4,10 @@ It needs no signals, so it works on any system and for any thread.
 """
 
 import ctypes
-import gc
 import os
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 
 Look = Callable[[float], bool]
 """Gets the CPU seconds of a thread. Returns whether to look again soon."""
@@ -69,8 +67,7 @@ class Watchdog:
                     self._thread = None
                     return
                 self._was_needed = False
-                with _without_collections():
-                    answers = [look(self._cpu_s(one)) for one, look in self._watched.items()]
+                answers = [look(self._cpu_s(one)) for one, look in self._watched.items()]
             if answers:
                 interval_s = SHORT_INTERVAL_S if any(answers) else INTERVAL_S
 
@@ -79,18 +76,6 @@ class Watchdog:
         if hasattr(time, "pthread_getcpuclockid"):
             return time.clock_gettime(time.pthread_getcpuclockid(thread))
         return time.process_time() - time.thread_time()  # of all threads but this one
-
-
-@contextmanager
-def _without_collections() -> Iterator[None]:
-    """Keep finalizers and callbacks from running while this thread holds frames of another."""
-    was_collecting = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_collecting:
-            gc.enable()
 
 
 def raise_in(thread: int, error: type[BaseException]) -> None:
