@@ -149,7 +149,7 @@ class Fitter:
         try:
             given = {key.partition(".")[0] for key in self._taken}
             scenario = Scenario(**keys, **self._fixed)
-            if scenario.definition.kinds:
+            if not scenario.definition.draws_scenarios:
                 given |= nemesis_keys(self._fixed)
             scenario = scenario.with_given_keys(given)
             unused_classes(scenario)  # the classes of the protocol may refuse it, too
