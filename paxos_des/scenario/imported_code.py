@@ -9,7 +9,7 @@ from types import CodeType, FunctionType, ModuleType
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.project_layout import bytes_in
-from paxos_des.support.reachable_code import nested_code
+from paxos_des.support.nested_code import nested_code
 
 _HEADER_BYTES = 16  # of a bytecode file; see PEP 552
 _RUNNING: set[ModuleType] = set()

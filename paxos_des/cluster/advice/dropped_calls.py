@@ -37,7 +37,8 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.node_env.node_environment import NodeEnvironment
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.monitoring import monitor
-from paxos_des.support.reachable_code import code_of, nested_code
+from paxos_des.support.nested_code import nested_code
+from paxos_des.support.reachable_code import code_of
 
 _WAIT = "nobody waits for `{}` (a process has to yield or await it)"
 _GENERATOR = "`{}` makes a generator that never runs (it needs yield from or start_process)"

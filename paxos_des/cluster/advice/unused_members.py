@@ -3,14 +3,19 @@
 from collections.abc import Iterator
 from inspect import getattr_static
 
+from paxos_des.cluster.advice.typos import misspelt_members
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.node.runtime import messages
-from paxos_des.node.runtime.handlers import has_own_method
-from paxos_des.node.runtime.own_methods import calls, replaced_by_run
-from paxos_des.node.runtime.typos import misspelt_members
+from paxos_des.node.runtime.handlers import (
+    handlers_beside_run,
+    has_main_process,
+    has_own_method,
+    written_handlers,
+)
+from paxos_des.scenario.protocol.mentions import calls, own_code
 from paxos_des.support.code_caches import code_cache
-from paxos_des.support.reachable_code import ReachableCode, code_of
+from paxos_des.support.reachable_code import ReachableCode, code_of, names_used_by
 
 
 @code_cache(maxsize=256)
@@ -29,7 +34,7 @@ def _disabled_by_run(kind: type[Node], *, is_role: bool) -> Iterator[str]:
     harmless = {"on_request"}  # of the built-in handlers; a role's `on_message` takes requests
     if is_role and calls(kind, "receive"):  # `run` is meant to handle the messages
         harmless.add("on_message")
-    for name in replaced_by_run(kind):
+    for name in _replaced_by_run(kind):
         home = next(base for base in kind.__mro__ if name in vars(base))
         if is_of_package(home) and name in harmless:
             continue
@@ -37,6 +42,18 @@ def _disabled_by_run(kind: type[Node], *, is_role: bool) -> Iterator[str]:
             f"{home.__name__}.{name} is never called: {kind.__name__} has `run`, which takes its "
             "place (to keep the handlers, rename `run` and start it as a process in on_start)"
         )
+
+
+def _replaced_by_run(kind: type[Node]) -> list[str]:
+    """Return the handlers that a class probably inherits in vain."""
+    code = own_code(kind)
+    if not has_main_process(kind) or code.may_use("run"):  # the node may start it
+        return []
+    inherited = [name for name in written_handlers(kind) if name not in handlers_beside_run(kind)]
+    others = (one for one in code.functions if one.__name__ not in inherited)
+    used = {name for one in others for name in names_used_by(one.__code__)}
+    used |= {"on_start"} if "on_restart" in used else set()
+    return [name for name in inherited if name not in used]
 
 
 def _misspelt(kind: type[Node]) -> Iterator[str]:

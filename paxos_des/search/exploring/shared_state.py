@@ -31,7 +31,7 @@ from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.node.values.identity import written_members
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.exploring.probe import place_in_class
-from paxos_des.support.reachable_code import nested_code
+from paxos_des.support.nested_code import nested_code
 from paxos_des.workers.shipment import fingerprint_of
 
 _WITHOUT_STATE = (

@@ -12,12 +12,12 @@ from contextlib import suppress
 from math import ceil
 from typing import Any
 
-from paxos_des.cluster.cluster import declares_recovery
 from paxos_des.cluster.faults.lasting_faults import spared_together
 from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.scenario.protocol.expected_reports import may_recover
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.variation import step_kinds
 from paxos_des.search.shrinking.cuts import without_nemesis
@@ -72,7 +72,7 @@ def with_laggards(lasting: Scenario, seed: int) -> Scenario | None:
 def _may_restart(lasting: Scenario) -> bool:
     """Return whether nodes may crash in quick succession, and need no quorum to recover."""
     is_free = not (lasting.sets_nemesis("every") or lasting.sets_nemesis("until"))
-    return is_free and "crash" in step_kinds(lasting) and not declares_recovery(lasting)
+    return is_free and "crash" in step_kinds(lasting) and not may_recover(lasting.definition)
 
 
 def _restarts(lasting: Scenario, nemesis: NemesisConfig, at_us: int) -> Iterator[tuple[int, int]]:

@@ -2,22 +2,17 @@
 
 from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node import Node
-from paxos_des.support.code_caches import code_cache
+from paxos_des.node.runtime.mistakes import DECLARATIONS, TYPO_SIMILARITY
 from paxos_des.support.reachable_code import code_of
 
-TYPO_SIMILARITY = 0.87
-"""It matches `on_strat` with `on_start`, but not `on_status`."""
-_DECLARATIONS = ("invariants", "eventually", "must_reach")
 
-
-@code_cache(maxsize=256)
 def misspelt_members(kind: type[Node]) -> dict[str, str]:
     """Return each such member that the class never uses, with a hint at the intended name."""
     own: set[str] = set()
     built_in: set[str] = set()
     for base in kind.__mro__:
         (built_in if is_of_package(base) else own).update(vars(base))
-    missing = [name for name in built_in - own if name.startswith("on_") or name in _DECLARATIONS]
+    missing = [name for name in built_in - own if name.startswith("on_") or name in DECLARATIONS]
     hints = {}
     for name in sorted(own - built_in):
         hint = did_you_mean(name, missing, TYPO_SIMILARITY)
