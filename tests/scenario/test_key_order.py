@@ -9,7 +9,7 @@ import pytest
 from paxos_des import InputError, Node, Scenario
 from paxos_des.search.failures.shell_commands import setting_text
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.support.text.InputWarning")
+pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.support.diagnostic_kinds.InputWarning")
 
 
 class Server(Node):
