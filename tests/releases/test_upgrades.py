@@ -260,6 +260,8 @@ def test_the_failure_of_a_mutant_passes_with_the_correct_protocol():
         ("f52e58ec", "starter", "forgetful.py"),
         ("f52e58ec", "liveness", "no_failover.py"),
         ("f52e58ec", "adversary", "lowest.py"),
+        ("1768ca70", "starter", "lowest.py"),
+        pytest.param("1768ca70", "liveness", "no_failover.py", marks=pytest.mark.quality),
     ],
     indirect=["project"],
 )
