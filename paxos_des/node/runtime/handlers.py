@@ -11,17 +11,18 @@ from paxos_des.node import Node
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import accepts
 
-_REPLACEABLE = ("on_start", "on_restart", "on_message", "on_request")
+REPLACEABLE = ("on_start", "on_restart", "on_message", "on_request")
+"""The handlers whose work `run` can do."""
 
 
 def has_main_process(kind: type) -> bool:
-    """Return whether a class has `run`. The simulator starts it, unless `on_start` does."""
-    return getattr(kind, "run", None) is not None
+    """Return whether a class has `run(self)`. The simulator starts it, unless `on_start` does."""
+    return has_own_method(kind, "run", 0)
 
 
 def written_handlers(kind: type[Node]) -> list[str]:
     """Return the handlers that a class overrides, of those that `run` can replace."""
-    return [name for name in _REPLACEABLE if getattr(kind, name) is not getattr(Node, name)]
+    return [name for name in REPLACEABLE if getattr(kind, name) is not getattr(Node, name)]
 
 
 @code_cache(maxsize=256)
@@ -32,15 +33,12 @@ def handlers_beside_run(kind: type[Node]) -> frozenset[str]:
     bases = kind.__mro__
     home = max((index for index, base in enumerate(bases) if "run" in vars(base)), default=0)
     own = [vars(base) for base in bases[: home + 1] if not is_of_package(base)]
-    found = {name for name in written_handlers(kind) if any(name in members for members in own)}
-    if "on_start" in found and kind.on_restart is Node.on_restart:
-        found.add("on_restart")
-    return frozenset(found)
+    return frozenset(name for name in written_handlers(kind) if any(name in one for one in own))
 
 
 @code_cache(maxsize=512)
-def has_own_method(kind: type[Node], name: str, arguments: int) -> bool:
-    """Return whether the user's part of a role has a method that takes so many arguments."""
+def has_own_method(kind: type, name: str, arguments: int) -> bool:
+    """Return whether the user's part of a class has a method that takes so many arguments."""
     if not any(name in vars(base) for base in kind.__mro__ if not is_of_package(base)):
         return False
     method = getattr(kind, name)

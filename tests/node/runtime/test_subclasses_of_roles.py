@@ -54,7 +54,6 @@ class Counts(Node):
         self.count = 0
 
     def run(self):
-        self.on_start()
         yield self.sleep(0.01)
         self.learned(self.count, self.name)
 
