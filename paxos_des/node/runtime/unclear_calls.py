@@ -10,6 +10,7 @@ from types import FunctionType
 
 from paxos_des.errors import InputError, refuse
 from paxos_des.node.runtime.handlers import REPLACEABLE
+from paxos_des.node.values.classes import MAPPINGS
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import ReachableCode, names_used_by, uses_own_attribute
 
@@ -34,7 +35,7 @@ def require_one_caller(kind: type, name: str) -> None:
         others = {function.__name__ for function in code.functions} - by_run
         is_called = name in _names_reached(others, kind, code)
     else:
-        tables = (one.values() for one in code.objects.values() if type(one) in (dict, frozendict))
+        tables = (one.values() for one in code.objects.values() if isinstance(one, MAPPINGS))
         is_called = name in by_run or any(one is method for table in tables for one in table)
         is_message = name in ("on_message", "on_request")
         is_called &= code.may_use("receive") if is_message else not _begins_run(kind, name)
