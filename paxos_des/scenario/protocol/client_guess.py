@@ -47,8 +47,8 @@ def _may_be_asked(kind: type[Node], servers: list[type[Node]]) -> bool:
     if not _receives(kind):
         return False
     # If the servers send nothing, only clients are left to give this class something to pass on.
-    may_relay = calls(kind, "send") and not any(calls(server, "send") for server in servers)
-    serves_too = calls(kind, "reply") and all(calls(server, "reply") for server in servers)
+    may_relay = likely_calls(kind, "send") and not any(likely_calls(one, "send") for one in servers)
+    serves_too = likely_calls(kind, "reply") and all(likely_calls(one, "reply") for one in servers)
     return kind in servers or may_relay or serves_too or _responds(kind, ("redirect", "refuse"))
 
 
