@@ -1,6 +1,9 @@
 """Tells from counts alone that a protocol floods the simulator, so that the finding replays."""
 
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.sim.events import InvokeEvent
@@ -12,6 +15,38 @@ PER_PAIR = 500
 PER_REQUEST = 200
 PER_REQUEST_AND_PAIR = 10
 """What large clusters and workloads may do beyond `event_limit`."""
+BURST_US, BURST_MAX = 50_000, 3_000
+"""This many actions in this time are cheap to simulate, and less than a storm has on average."""
+
+
+class Bursts:
+    """Counts the actions of nodes in short periods, from `from_us` on."""
+
+    def __init__(self) -> None:
+        self.from_us = self.largest = 0
+        self._since_us = self._actions = 0
+
+    def add_action(self, now_us: int) -> bool:
+        """Count an action, and return whether its period has too many."""
+        if now_us < self.from_us:
+            return False
+        if not self._since_us <= now_us < self._since_us + BURST_US:
+            self._since_us, self._actions = now_us, 0
+        self._actions += 1
+        self.largest = max(self.largest, self._actions)
+        return self._actions > BURST_MAX
+
+
+BURSTS: ContextVar[Bursts | None] = ContextVar("bursts", default=None)
+
+
+@contextmanager
+def limiting_bursts() -> Iterator[Bursts]:
+    """Stop the runs of a block at a burst, as if it were a storm. That is no finding: it only
+    spares a search the cost of a storm that it would not report.
+    """
+    with BURSTS.set(bursts := Bursts()):
+        yield bursts
 
 
 class StormDetector:

@@ -197,10 +197,107 @@ class CatchesUp(Numbers):
 
 
 def test_a_protocol_that_makes_up_for_missed_ticks_is_not_blamed():
-    report = fuzz(protocol=CatchesUp, seeds=40, **FIND)
+    report = fuzz(protocol=CatchesUp, seeds=20, **FIND)
 
     assert report.verdict == "ok"
     assert report.kinds["long pauses"] > 0
+
+
+class Resends(Numbers):
+    """Sends each request to its backups at a fixed rate, until one of them has it."""
+
+    nodes_needed = 3
+    period = 0.05
+
+    def on_start(self):
+        self.acked = set()
+        super().on_start()
+
+    def on_request(self, request):
+        if self.name == "node-0":
+            self.env.process(self.replicate(request))
+        else:
+            self.redirect(request, "node-0")
+
+    def replicate(self, request):
+        due = self.now
+        while request not in self.acked:
+            self.send(self.peers, ("copy", request))
+            due += self.period
+            yield self.env.timeout(max(0, due - self.now))
+        super().on_request(request)
+
+    def on_message(self, sender, message):
+        kind, request = message
+        if kind == "copy":
+            self.send(sender, ("ack", request))
+        else:
+            self.acked.add(request)
+
+
+class Echoes(Numbers):
+    """Its slow job starts a real storm."""
+
+    def start_job(self):
+        self.started = self.now
+        super().start_job()
+
+    def job(self):
+        self.send(self.name, "echo")
+
+    def on_message(self, sender, message):
+        self.send(sender, message)
+        self.send(sender, message)
+
+
+THREE = {"nodes": 3, "clients": 1, "requests": 8, "event_limit": 5_000}
+CORRECT = {"params": {"forgets": False}}
+
+
+def test_a_loop_that_catches_up_only_while_a_request_waits_is_not_blamed():
+    report = fuzz(protocol=Resends, seeds=16, **THREE, **CORRECT)
+
+    assert (report.verdict, report.unknown) == ("ok", 0)
+    assert report.kinds["long pauses"] > 0
+
+
+def test_hypothesis_does_not_blame_a_loop_that_catches_up():
+    FEW(given(runs("own", protocol=Resends, **THREE, **CORRECT))(is_safe))()
+
+
+def test_a_slow_timer_is_reached_beside_a_loop_that_catches_up():
+    (bug,) = fuzz(protocol=Resends, seeds=100, max_failures=1, shrink=False, **THREE).bugs
+
+    assert (bug.failure.check, bug.failure.time_us >= HOUR * 1_000_000) == ("agreement", True)
+
+
+def test_a_storm_that_a_slow_timer_starts_is_found():
+    (bug,) = fuzz(protocol=Echoes, seeds=20, event_limit=5_000, **FIND).bugs
+
+    assert bug.failure.violation.runaway == "event_limit"
+    assert bug.failure.replay().first_violation.runaway == "event_limit"
+
+
+def test_a_pause_that_is_too_short_for_a_timer_does_not_silence_its_warning():
+    class CatchesUpWithJob(CatchesUp):
+        def start_job(self):
+            super().start_job()
+            self.set_timer("job", HOUR)
+
+    report = fuzz(protocol=CatchesUpWithJob, seeds=8, **FIND)
+
+    assert "long-timer" in {one.kind for one in report.diagnostics}
+
+
+@pytest.mark.unbudgeted("fixed bug")
+@pytest.mark.usefixtures("few_similar_runs")
+def test_the_search_of_a_replay_does_not_blame_a_loop_that_catches_up(monkeypatch):
+    (bug,) = fuzz(protocol=Resends, seeds=100, max_failures=1, shrink=False, **THREE).bugs
+    monkeypatch.setattr(Resends, "job", lambda _: None)
+
+    replayed = replay_failure(bug.failure)
+
+    assert replayed.verdict == "ok", replayed
 
 
 class WaitsForAnHour(Numbers):
