@@ -67,6 +67,9 @@ def _cause_of(error: BaseException, system: System, adapters: Container[str]) ->
         return f"a copy of the compiled module {name} (without it: {error})"
     if what := _real_thing(error):
         return what
+    if isinstance(error, ImportCycleError) and system.modules.is_loading_in_other_thread():
+        # Python takes all simulated threads for one, and so sees a cycle where it should wait.
+        return "a lazy import in two threads at once"
     frames = [frame for frame, _ in walk_tb(error.__traceback__)]
     for frame in frames[-1:]:
         name, file = (frame.f_globals.get(key, "") for key in ("__name__", "__file__"))

@@ -243,3 +243,19 @@ def test_a_race_in_a_script_is_found_and_shrunk_and_its_twin_passes(monkeypatch)
     twin = scenario.replace(params={"fixed": True})
     assert simulate(twin, schedule=run.schedule).verdict == "ok"
     assert {simulate(twin, seed=seed).verdict for seed in range(10)} == {"ok"}
+
+
+@pytest.mark.parametrize("threads", [False, True])
+def test_a_script_has_no_event_loop_until_it_sets_one(run_source, threads):
+    source = """
+        import asyncio
+        try:
+            asyncio.get_event_loop()
+        except RuntimeError:
+            found.append("none")
+        asyncio.set_event_loop(asyncio.new_event_loop())
+        found.append(asyncio.get_event_loop().run_until_complete(asyncio.sleep(0.1, "ran")))
+    """
+    run, found = run_source(source, threads=threads)
+
+    assert (run.first_violation, found) == (None, [["none", "ran", "returned"]])

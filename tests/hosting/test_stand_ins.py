@@ -232,7 +232,7 @@ CALLS = {
     "os.lockf": os_lockf,
     "os.pipe2": empty_pipe,
     "os.posix_fadvise": lambda it: os.posix_fadvise(it.number(), 0, 0, os.POSIX_FADV_NORMAL),
-    "os.readinto": lambda it: hasattr(os, "readinto") and os.readinto(it.number(), bytearray(4)),
+    "os.readinto": lambda it: os.readinto(it.number(), bytearray(4)),
     "os.set_inheritable": inheritable,
     "os.writev": lambda it: (os.writev(it.number(), [b"a", b"b"]), Path("a").read_bytes()),
     "os.path.expanduser": lambda _: Path("~/a").expanduser() == Path.home() / "a",

@@ -167,6 +167,10 @@ class ModuleCopies:
             setattr(package, last, module)
         return module
 
+    def is_loading_in_other_thread(self) -> bool:
+        current = self._system.owned[Threads].current
+        return any(thread is not current for thread in self._loading.values())
+
     def has_submodule(self, name: str) -> bool:
         folders = getattr(import_module(name.rpartition(".")[0]), "__path__", ())
         return outside_node(_spec_of, name, tuple(folders)) is not None

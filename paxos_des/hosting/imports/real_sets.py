@@ -59,6 +59,9 @@ def _with_real_sets(value: Any, copies: dict[int, Any]) -> Any:
         return copies.setdefault(id(value), set(value))
     if kind is tuple:
         return copies.setdefault(id(value), tuple(_with_real_sets(one, copies) for one in value))
+    if kind is frozendict:
+        table = {key: _with_real_sets(one, copies) for key, one in value.items()}
+        return copies.setdefault(id(value), frozendict(table))
     if kind is list:
         items = copies[id(value)] = list[Any]()
         items += [_with_real_sets(one, copies) for one in value]

@@ -21,6 +21,7 @@ from typing import Any, NamedTuple
 from paxos_des.hosting.aliases import attributes_of
 from paxos_des.hosting.callers import is_foreign
 from paxos_des.names import is_of_package
+from paxos_des.node.values.classes import MAPPINGS
 
 STORED_ADDRESSES: set[int] = set()
 """The numbers in shared packages that may be results of `id` from their import."""
@@ -92,7 +93,7 @@ def _variables(names: Any) -> list[Any]:
 def _parts_of(value: Any, module: str) -> list[Any] | None:
     """Return what an object refers to; None if it is no state of this module."""
     kind = type(value)
-    if kind is dict:
+    if kind in MAPPINGS:
         return [*value, *value.values()]
     if kind is FunctionType:
         parts = [*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()]

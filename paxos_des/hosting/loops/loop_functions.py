@@ -19,9 +19,7 @@ from paxos_des.hosting.stable_set import StableSet
 from paxos_des.hosting.threads.thread_functions import get_ident
 from paxos_des.hosting.threads.threads import Threads
 
-_EVENTS = vars(asyncio.events)
-_POLICY = _EVENTS.get("_BaseDefaultEventLoopPolicy") or _EVENTS.get("BaseDefaultEventLoopPolicy")
-"""Python 3.16 is to have no policies."""
+_POLICY = vars(asyncio.events)["_BaseDefaultEventLoopPolicy"]
 _LOOPS: list[Any] = [
     kind for name in ("Selector", "Proactor") if (kind := vars(asyncio).get(f"{name}EventLoop"))
 ]
@@ -37,6 +35,7 @@ def _running_loop() -> Any:
 
 def _all_tasks(loop: Any = None) -> Any:
     loop = loop or _get_running_loop() or refuse(RuntimeError("no running event loop"))
+    loop.note_current_task()
     return StableSet(task for task in loop.tasks if not task.done())
 
 
@@ -54,7 +53,7 @@ class _CurrentLoop:
     @property
     def _loop(self) -> Any:
         loops, ident = running_system().owned[Loops], get_ident()
-        if ident == 1 and ident not in loops.current:  # as without `threads`, on any Python
+        if ident == 1 and ident not in loops.current:  # the adapter's, as without `threads`
             loops.current[ident] = loops.own()
         return loops.current.get(ident)
 
@@ -65,14 +64,6 @@ class _CurrentLoop:
             loops.take_control()
         loops.current[get_ident()] = loop
         loops.note_use(loop)
-
-    @property
-    def _set_called(self) -> bool:
-        return get_ident() in running_system().owned[Loops].current
-
-    @_set_called.setter
-    def _set_called(self, _: bool) -> None:
-        pass
 
 
 _LOCAL = property(
@@ -112,7 +103,7 @@ def _work_item(*arguments: Any) -> Any:
 
 LOOP_METHODS: dict[type, dict[str, Any]] = {
     **{kind: {"__init__": in_node(kind.__init__, _new_loop)} for kind in _LOOPS},
-    **({_POLICY: {"_local": _LOCAL}} if _POLICY else {}),
+    _POLICY: {"_local": _LOCAL},
 }
 """What replaces the members of classes while a run lasts."""
 LOOP_FUNCTIONS: dict[str, dict[str, Any]] = {

@@ -11,8 +11,8 @@ tasks, until they take control of a loop.
 import asyncio
 from asyncio import _get_running_loop, _set_running_loop
 from collections import deque
-from collections.abc import Callable
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import partial, reduce
 from socket import SOCK_DGRAM
 from typing import Any
@@ -105,6 +105,19 @@ class Loops:
         for loop in self._owned:
             if not loop.was_stopped:
                 self._keep(loop)
+
+    @contextmanager
+    def as_new_process(self) -> Iterator[None]:
+        """Let a script start without a current loop, unless the adapter has set one."""
+        if _get_running_loop() is not None:  # it is only lent
+            self.take_control()
+            self.current[1] = None
+        self.current.setdefault(1, None)
+        try:
+            yield
+        finally:
+            if self.current.get(1) is None:
+                self.current.pop(1, None)
 
     def call_import(self, load: Callable[[], Any]) -> Any:
         """Let a module run a loop, as it could before the adapter's coroutine has started."""

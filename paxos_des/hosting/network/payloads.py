@@ -19,6 +19,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.hosting.network.packets import SHOWN_BYTES
+from paxos_des.node.values.classes import MAPPINGS
 
 _DEPTH_MAX = 16
 _JSON = json.JSONDecoder()
@@ -131,9 +132,9 @@ def _msgpack_end(data: bytes, at: int) -> int:
 
 def _plain(value: Any, depth: int) -> Any:  # noqa: PLR0911 - one for each kind
     """Return a value that JSON and UTF-8 can hold."""
-    if isinstance(value, dict | list | tuple) and not depth:
+    if isinstance(value, (*MAPPINGS, list, tuple)) and not depth:
         return "…"
-    if isinstance(value, dict):
+    if isinstance(value, MAPPINGS):
         return {str(_plain(key, 1)): _plain(one, depth - 1) for key, one in value.items()}
     if isinstance(value, list | tuple):
         return [_plain(one, depth - 1) for one in value]

@@ -430,7 +430,7 @@ class Threads:
             self._hub.switch()
             return
         if (task := asyncio.current_task(loop)) is not None:
-            asyncio._leave_task(loop, task)  # from Python 3.14 on, a real thread has only one
+            asyncio._leave_task(loop, task)  # a real thread has only one
         hooks = sys.get_asyncgen_hooks()
         sys.set_asyncgen_hooks(None, None)
         try:
