@@ -29,7 +29,7 @@ def describe_value(value: object) -> str:
         case {"$type": str(name), **fields}:
             parts = (f"{field}={describe_value(part)}" for field, part in fields.items())
             text = f"{name}({', '.join(parts).removeprefix(f'{CONTENT}=')})"
-        case dict():
+        case dict() | frozendict():
             parts = (f"{key!r}: {describe_value(part)}" for key, part in value.items())
             text = f"{{{', '.join(parts)}}}"
         case list():

@@ -9,6 +9,7 @@ from paxos_des.cluster.cluster import prepare
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING
 from paxos_des.errors import ScenarioError, ScheduleError, describe_input, mismatch
 from paxos_des.names import did_you_mean
+from paxos_des.node.values.classes import MAPPINGS
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import PRIMARY
 from paxos_des.scenario.scenario import Scenario
@@ -18,7 +19,7 @@ from paxos_des.sim.choices import Choice, ChoiceKey
 
 def read_schedule(schedule: Iterable[Choice | dict[str, Any]]) -> tuple[Choice, ...]:
     """Return the overrides of a schedule. An invalid one is a ScheduleError."""
-    if isinstance(schedule, str | bytes | dict):
+    if isinstance(schedule, (str, bytes, *MAPPINGS)):
         raise ScheduleError(mismatch("schedule", "a list of overrides", type(schedule).__name__))
     return tuple(
         one if isinstance(one, Choice) else Choice.from_dict(one, f"schedule, item {index}")

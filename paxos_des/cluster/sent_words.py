@@ -6,11 +6,11 @@ different ballots apart by counting them, which says nothing to a reader.
 
 from collections import Counter, deque
 from collections.abc import Collection, Iterable
-from enum import Enum
 
 from paxos_des.errors import printable
 from paxos_des.names import NodeId, is_of_package
 from paxos_des.node.values import fields_of
+from paxos_des.node.values.classes import MAPPINGS, SINGLETONS, name_of_singleton
 from paxos_des.node.values.encoding import message_fields, message_identity, to_json
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.choices import ChoiceKey, canonical_json
@@ -19,7 +19,7 @@ from paxos_des.sim.events import SendEvent
 
 _FIELD_MAX, _ITEMS_MAX = 32, 4
 """Characters and items of a field that is shown as a whole."""
-_COLLECTIONS = (tuple, list, deque, dict, set, frozenset)
+_COLLECTIONS = (tuple, list, deque, *MAPPINGS, set, frozenset)
 
 
 class SentWords:
@@ -58,8 +58,8 @@ def _content(message: object) -> str:
 
 def _brief(value: object) -> str:
     """Return a field if it is short, the size of a longer collection, and else nothing."""
-    if isinstance(value, Enum):
-        return str(value.name)
+    if isinstance(value, SINGLETONS):
+        return str(name_of_singleton(value))
     kind: type = type(value)
     is_plain = fields_of(kind)[0] is None
     items = len(value) if is_plain and isinstance(value, _COLLECTIONS) else 0

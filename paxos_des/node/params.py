@@ -50,22 +50,23 @@ class _WatchedParams(_Params):
 
 @code_cache(maxsize=1024)
 def has_params(kind: Any) -> bool:  # noqa: ANN401 - any class
-    """Whether a class declares params. One that uses the name for anything but a dict does not."""
-    return isinstance(getattr(kind, "params", None), dict)
+    """Whether a class declares params, rather than using the name for something else."""
+    return isinstance(getattr(kind, "params", None), Mapping)
 
 
 def default_params(kind: type) -> dict[str, Any]:
     """Return the params of a class and of its base classes."""
     tables = [vars(one).get("params") for one in reversed(kind.__mro__)] if has_params(kind) else []
-    return {name: one[name] for one in tables if isinstance(one, dict) for name in one}
+    return {name: one[name] for one in tables if isinstance(one, Mapping) for name in one}
 
 
 def params_of_class(kind: type, given: Mapping[str, Any]) -> dict[str, Any]:
     params = {}
     for name, default in default_params(kind).items():
         value = copy_of(given.get(name, default), f"params.{name}")
-        # A file has no tuples, and may say 1 for 1.0.
-        params[name] = type(default)(value) if type(default) in (tuple, float) else value
+        # A file has no tuples or frozendicts, and may say 1 for 1.0.
+        is_converted = type(default) in (tuple, frozendict, float)
+        params[name] = type(default)(value) if is_converted else value
     return params
 
 

@@ -14,7 +14,7 @@ _KINDS: tuple[tuple[Any, str], ...] = (
     (int | float, "a number"),
     (str, "a string"),
     (list | tuple, "a list"),
-    (dict, "a table"),
+    (Mapping, "a table"),
 )
 
 
@@ -79,7 +79,8 @@ def check_params(given: Params, classes: Iterable[type], where: str = "params") 
             allowed = f"one of {', '.join(known)}" if known else "none, as the protocol has none"
             reject(where, name, allowed, did_you_mean(name, known))
         for default in (one.get(name) for one in declared):
-            if default is not None and _kind_of(value) != _kind_of(default):
+            is_unset = default is None or type(default) is sentinel
+            if not is_unset and _kind_of(value) != _kind_of(default):
                 reject(f"{where}, {name}", value, f"{_kind_of(default)}, like its default")
 
 

@@ -6,6 +6,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.node.values.classes import MAPPINGS
 from paxos_des.scenario.acceptor_counts import ROLE_KEYS
 from paxos_des.scenario.keys import format_keys, without_any_faults
 from paxos_des.scenario.scenario import Scenario
@@ -17,7 +18,7 @@ _NAMED_MAX = 3
 _PARTNERS_MAX = 6
 """With how many values of another key a refused value is tried. A try can take a second."""
 _FITTERS_MAX = 256
-_PLAIN_TYPES = (int, float, str, list, tuple, dict)
+_PLAIN_TYPES = (int, float, str, list, tuple, *MAPPINGS)
 
 
 class _Draw(NamedTuple):

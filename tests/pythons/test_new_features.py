@@ -1,4 +1,4 @@
-"""What newer versions of Python add or reword gives the verdicts of the older ones."""
+"""What recent versions of Python have added or reworded gets the right verdict."""
 
 import contextvars
 import errno
@@ -7,6 +7,7 @@ import mmap
 import multiprocessing
 import os
 import shutil
+import statistics
 import subprocess
 import sys
 import threading
@@ -89,9 +90,6 @@ def test_another_division_by_zero_beside_a_clock_is_violated(main):
 
 @pytest.mark.parametrize("name", [f"uuid{version}" for version in (1, 4, 6, 7, 8)])
 def test_only_a_program_can_draw_a_uuid(name):
-    if not hasattr(uuid, name):
-        pytest.skip(reason=f"this Python has no {name}")
-
     def draw(_):
         return getattr(uuid, name)()
 
@@ -247,3 +245,39 @@ def test_a_program_says_once_that_its_python_is_not_tested(is_newer, is_worker, 
 
     told = [one for one in caught if "is tested up to Python" in str(one.message)]
     assert len(told) == (is_newer and not is_worker)
+
+
+def test_samples_of_a_density_estimate_follow_the_seed():
+    def draw(node):
+        node.emit(statistics.kde_random([1.0, 2.0], h=0.1)())
+
+    for base in (Node, Program):
+        assert run_of(draw, base).digest == run_of(draw, base).digest
+
+
+def test_two_threads_that_first_use_a_lazy_name_together_are_not_blamed(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "slow_limits.py").write_text("import time\ntime.sleep(0.1)\nLIMIT = 1")
+    (tmp_path / "racers.py").write_text(
+        "import threading\nlazy from slow_limits import LIMIT\n"
+        "for _ in range(2): threading.Thread(target=lambda: LIMIT).start()"
+    )
+
+    run = run_of(
+        lambda _: import_module("racers"), packages=["racers", "slow_limits"], threads=True
+    )
+
+    assert (run.verdict, run.first_violation) == ("unknown", None)
+
+
+def test_the_nodes_of_a_program_agree_on_a_sentinel_of_their_library(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "marks.py").write_text("FIRST, SECOND = sentinel('NOOP'), sentinel('NOOP')")
+
+    class Marker(Program):
+        packages = ("marks",)
+
+        def main(self):
+            self.learned(0, frozendict(mark=import_module("marks").SECOND))
+
+    assert simulate(scenario_of(Marker, nodes=2)).verdicts["agreement"] == "ok"

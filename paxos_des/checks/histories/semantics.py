@@ -17,6 +17,7 @@ from paxos_des.checks.linearizability.models import Action, ObjectModel
 from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.node.values import same_value, to_json, value_key
+from paxos_des.node.values.classes import MAPPINGS
 
 MODELS = {
     "register": ("read", "write", "cas", "delete", "append"),
@@ -87,7 +88,7 @@ class BuiltInModel:
             _fit_to_model(name, call, is_keyed=is_keyed)
         self._name = name
         self._verbs = {call.verb for call in calls}
-        is_table = is_keyed and isinstance(initial, dict) and bool(initial)
+        is_table = is_keyed and isinstance(initial, MAPPINGS) and bool(initial)
         self._by_key = (
             {value_key(key).decode(): initial[key] for key in initial} if is_table else {}
         )
@@ -229,7 +230,7 @@ class UserModel:
             expected = "a string or an integer in the field key, as --per-key needs"
             refuse_line(call.pair.invoke.line, expected, _operation_of(call))
         self.has_keys = ABSENT not in keys and len(set(keys)) > 1
-        is_table = isinstance(self.initial, dict | None)
+        is_table = self.initial is None or isinstance(self.initial, MAPPINGS)
         is_proved = self.has_keys and is_table and has_independent_keys(function)
         self.is_per_key = per_key or is_proved
         first = (self.initial or {}) if is_proved else self.initial

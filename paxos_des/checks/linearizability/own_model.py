@@ -171,8 +171,10 @@ def _with_missed_states(
 
 def _singletons(model: Callable[..., Any]) -> list[object]:
     """Return the results for which a model can test with `is`."""
-    enums = (one for one in code_of(model).classes if issubclass(one, Enum))
-    return [None, True, False, *(member for one in enums for member in one)]
+    code = code_of(model)
+    enums = (one for one in code.classes if issubclass(one, Enum))
+    sentinels = (one for one in code.objects.values() if type(one) is sentinel)
+    return [None, True, False, *(member for one in enums for member in one), *sentinels]
 
 
 def _if_possible(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:

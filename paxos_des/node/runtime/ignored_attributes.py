@@ -12,7 +12,7 @@ from collections.abc import Hashable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from paxos_des.node.values.classes import SCALARS
+from paxos_des.node.values.classes import MAPPINGS, SCALARS
 from paxos_des.node.values.equality import ANY_OBJECT, ValueRecorder, recorded, recorded_key
 from paxos_des.node.values.objects import (
     LAYOUTS,
@@ -79,7 +79,9 @@ def _contents_of(owner: object) -> _Contents:
         if not _may_be_cache(owner, name):
             contents[name] = _key_of(part)
             continue
-        # What is not data, such as a sentinel or a lock, cannot be part of the value.
+        if type(part) is sentinel:  # it marks the cache as unfilled
+            continue
+        # What is not data, such as a lock, cannot be part of the value.
         with suppress(TypeError, ValueError, AttributeError, RecursionError):
             if (content := recorded_key(recorded(part))) not in _UNFILLED:
                 contents[name] = content
@@ -112,7 +114,7 @@ def _dataclasses_in(value: object) -> Iterator[tuple[_Path, object, _Contents]]:
 def _compared_parts(value: object) -> Iterator[tuple[Hashable, object]]:
     """Yield the direct parts of a value, each with a step that is the same in all equal values."""
     yield from (declared_fields(value) | compared_attributes(value)).items()
-    if isinstance(value, dict):
+    if isinstance(value, MAPPINGS):
         yield from ((_key_of(item[0]), item) for item in value.items())
     elif isinstance(value, set | frozenset):
         yield from ((_key_of(member), member) for member in value)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import fields, is_dataclass
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from enum import Enum
 from functools import lru_cache
 from typing import Any, TypeVar, cast
 from uuid import UUID
@@ -19,8 +20,14 @@ SCALARS = SIMPLE | {Decimal, UUID, date, datetime, time, timedelta}
 """Classes whose objects have no parts, and cannot change."""
 MAPPINGS = (dict, frozendict)
 """The built-in mappings. Neither is a subclass of the other, but both are data in the same way."""
+SINGLETONS = (Enum, sentinel)
+"""Classes whose objects have names, and are never copied."""
 INTEGERS = range(-(2**63), 2**64)
 """Those that JSON can have here."""
+
+
+def name_of_singleton(value: Enum | sentinel) -> str:
+    return value.name if isinstance(value, Enum) else value.__name__
 
 
 @lru_cache(maxsize=1024)

@@ -27,7 +27,7 @@ from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import FactsByClass, fields_of
 
 CONTAINERS = (OrderedDict, dict, list, set, deque)
-IMMUTABLE_BASES = (tuple, frozenset, str, int, float, bytes)
+IMMUTABLE_BASES = (tuple, frozenset, frozendict, str, int, float, bytes)
 _PRINTED = frozenset(("builtins.complex", "builtins.range", "fractions.Fraction"))
 _PLAIN_MODULES = frozenset(("builtins", "collections", "argparse", "abc", "types"))
 """Classes of other standard modules, such as loggers and queues, are not data."""

@@ -9,12 +9,11 @@ and `"vote 1"` all travel as a `vote`. Nodes never see the wrapper.
 
 import re
 from dataclasses import dataclass
-from enum import Enum
 from functools import cache
 from types import SimpleNamespace
 from typing import Any
 
-from paxos_des.node.values.classes import fields_of
+from paxos_des.node.values.classes import MAPPINGS, SINGLETONS, fields_of, name_of_singleton
 from paxos_des.node.values.objects import is_plain_class, traced_attributes
 
 _TAG_KEYS = ("type", "kind", "msg_type", "message_type", "tag")
@@ -39,7 +38,7 @@ class Parcel:
     @property
     def has_named_parts(self) -> bool:
         content = self.content
-        if isinstance(content, dict) and not traced_attributes(content):
+        if isinstance(content, MAPPINGS) and not traced_attributes(content):
             return all(type(key) is str for key in content)
         return type(content) is SimpleNamespace
 
@@ -70,9 +69,10 @@ def _parcel_class(name: str) -> type:
 def _tag_of_message(message: Any) -> str | None:
     if type(message) is SimpleNamespace:
         message = vars(message)
-    if isinstance(message, dict):
+    if isinstance(message, MAPPINGS):
+        base: Any = dict if isinstance(message, dict) else frozendict
         for key in _TAG_KEYS:
-            part = dict.get(message, key)
+            part = base.get(message, key)
             if type(part) is int and part in _NUMBERED_TAGS:
                 return f"{key}_{part}"
             if tag := _tag(part):
@@ -83,6 +83,6 @@ def _tag_of_message(message: Any) -> str | None:
 
 
 def _tag(part: object) -> str | None:
-    if isinstance(part, Enum):
-        return part.name
+    if isinstance(part, SINGLETONS):
+        return name_of_singleton(part)
     return str(part) if isinstance(part, str) and _TAG.fullmatch(part) else None

@@ -4,6 +4,8 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+from paxos_des.node.values.classes import MAPPINGS
+
 _CLIENT = re.compile(r"client-\d+")
 _WORD = re.compile(r"(?!(None|True|False|-?[\d.]+(e-?\d+)?)$)[\w:./-]+")
 """A text that needs no quotes: it reads like no other value."""
@@ -13,7 +15,7 @@ _DEPTH_MAX = 200
 
 def command_of(value: object) -> tuple[str, int, Any] | None:
     """Return client, number and operation of a recorded `Command` or `Request`."""
-    if isinstance(value, dict) and value.keys() == {"client", "number", "operation"}:
+    if isinstance(value, MAPPINGS) and value.keys() == {"client", "number", "operation"}:
         value = value["client"], value["number"], value["operation"]
     match value:
         case [str(client), number, operation] if type(number) is int:
@@ -26,7 +28,7 @@ def request_in_data(value: object) -> tuple[str, int, Any] | None:
     begins with a name: nodes also keep rows of a client, a number and a result.
     """
     match value:
-        case dict():
+        case dict() | frozendict():
             return command_of(value)
         case list([_, _, [str(name), *_]]) if name.isidentifier():
             return command_of(value)

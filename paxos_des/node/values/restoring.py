@@ -17,6 +17,7 @@ from paxos_des.node.values.classes import fields_of
 from paxos_des.node.values.equality import CONTENT, TYPE, name_of_class
 from paxos_des.node.values.object_copies import container_base
 from paxos_des.node.values.objects import IMMUTABLE_BASES, LAYOUTS
+from paxos_des.node.values.sentinels import find_sentinel
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import code_of
 
@@ -53,28 +54,46 @@ _PARSERS: dict[str, Callable[[str], object]] = {
 }  # fmt: skip
 
 
-def restored(value: Any, reader: object, shared: Sequence[object] = ()) -> Any:  # noqa: PLR0911 - one for each form
+def restored(value: Any, reader: object) -> Any:
     """Return new data that equals what was recorded, with tuples for lists and frozen sets for
-    sets. `reader` is the function that gets it. What has no known class stays a dict. `shared`
-    holds the restored parts of a value in the form of `shared_parts`.
+    sets. `reader` is the function that gets it. What has no known class stays a dict.
+    """
+    return _restored(value, reader, (), dict)
+
+
+def _restored(value: Any, reader: object, shared: Sequence[object], mapping: type) -> Any:  # noqa: PLR0911 - one for each form
+    """`shared` holds the restored parts of a value in the form of `shared_parts`. `mapping` is the
+    class for mappings, which is `frozendict` inside a key or a member of a set.
     """
     if isinstance(value, (list, tuple)):
-        return _Items(restored(part, reader, shared) for part in value)
+        return _Items(_restored(part, reader, shared, mapping) for part in value)
     if not isinstance(value, dict):
         return value
-    match value:
-        case {"$type": "$part", "number": int(number)} if 0 <= number < len(shared):
-            return shared[number]
-        case {"$type": "$shared", "value": whole, "parts": list(parts)}:
-            known: list[object] = []
-            for part in parts:  # each refers only to earlier ones
-                known.append(restored(part, reader, known))
-            return restored(whole, reader, known)
-    table = {key: restored(part, reader, shared) for key, part in value.items()}
-    with suppress(TypeError, ValueError, KeyError, ArithmeticError):  # a file may hold anything
+    with suppress(TypeError, ValueError):  # a file may hold anything
+        match value:
+            case {"$type": "$part", "number": int(number)} if 0 <= number < len(shared):
+                return shared[number]
+            case {"$type": "$shared", "value": whole, "parts": list(parts)}:
+                known: list[object] = []
+                for part in parts:  # each refers only to earlier ones
+                    known.append(_restored(part, reader, known, mapping))
+                return _restored(whole, reader, known, mapping)
+            case {"$type": "set", "items": items}:
+                return frozenset(_restored(items, reader, shared, frozendict))
+            case {"$type": "dict", "items": items}:
+                keys = _restored([key for key, _ in items], reader, shared, frozendict)
+                values = _restored([part for _, part in items], reader, shared, mapping)
+                return mapping(zip(keys, values, strict=True))
+    table = mapping({key: _restored(part, reader, shared, mapping) for key, part in value.items()})
+    return _described_by(table, reader)
+
+
+def _described_by(table: Any, reader: object) -> Any:
+    """Return the object that a table of restored parts stands for, or else the table."""
+    with suppress(TypeError, ValueError, KeyError, ArithmeticError):
         match table:
-            case {"$type": "set" | "dict" as name, "items": items}:
-                return frozenset(items) if name == "set" else dict(items)
+            case {"$type": "sentinel", "member": str(name), "of": str(origin)}:
+                return find_sentinel(name, origin, code_of(reader).objects.values()) or table
             case {"$type": str(name), "value": str(text)} if name in _PARSERS:
                 return _PARSERS[name](text)
             case {"$type": str(name)}:

@@ -6,7 +6,6 @@ process and with every version of Python.
 
 from collections import deque
 from collections.abc import Iterable
-from enum import Enum
 from inspect import ismethod
 from itertools import repeat
 from numbers import Integral
@@ -19,7 +18,7 @@ from paxos_des.errors import (
     raise_if_from_outside,
     short_repr,
 )
-from paxos_des.node.values.classes import fields_of
+from paxos_des.node.values.classes import MAPPINGS, SINGLETONS, fields_of
 from paxos_des.node.values.objects import all_attributes, is_array, is_plain_class
 from paxos_des.node.values.parcels import Parcel
 from paxos_des.support.code_caches import code_cache
@@ -43,7 +42,7 @@ def wire_size_of(value: Any, known: dict[int, int] | None = None) -> int:  # noq
         return known[id(value)]
     if _declares_size(kind) or (is_plain_class(kind) and "wire_size" in all_attributes(value)):
         return _declared_size(value)
-    if value is None or kind is bool or isinstance(value, Enum):
+    if value is None or kind is bool or isinstance(value, SINGLETONS):
         return 1
     if isinstance(value, (str, bytes)):
         return len(value.encode(errors="surrogatepass") if isinstance(value, str) else value)
@@ -63,7 +62,7 @@ def _parts_of(value: Any) -> Iterable[Any] | None:
     kind: Any = type(value)
     if names := fields_of(kind)[0]:
         return [getattr(value, name) for name in names]
-    if isinstance(value, dict):
+    if isinstance(value, MAPPINGS):
         return *value, *value.values()
     if isinstance(value, (tuple, list, deque, set, frozenset)):
         return value

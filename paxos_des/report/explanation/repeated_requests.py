@@ -18,6 +18,7 @@ from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import log_and_index
 from paxos_des.node.values import same_value
+from paxos_des.node.values.classes import MAPPINGS
 from paxos_des.report.charts.operations_chart import operations_of
 from paxos_des.report.differences import value_at
 from paxos_des.report.explanation.subject import RequestId, Subject
@@ -150,7 +151,7 @@ def _relays(call: HandlerCall, subject: Subject, operation: ClientOperation) -> 
     """Return whether a step's message holds both a request and its result."""
     has_request = RequestId(operation.client, operation.sequence) in subject.tokens_in(call.message)
     message = call.message
-    parts = message.values() if isinstance(message, dict) else parts_of(message)
+    parts = message.values() if isinstance(message, MAPPINGS) else parts_of(message)
     return has_request and any(_is_result(part, operation) for part in parts)
 
 

@@ -6,6 +6,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from paxos_des.names import NODE_NAME, group_of
+from paxos_des.node.values.classes import MAPPINGS
 from paxos_des.report.differences import Update
 from paxos_des.report.snapshots import ABSENT, parts_of, scalars_in
 from paxos_des.report.steps.handler_calls import HandlerCall
@@ -59,7 +60,7 @@ class Subject:
 
     def _find_tokens(self, value: Any) -> Tokens:
         parts = list(parts_of(value))
-        if isinstance(value, dict):
+        if isinstance(value, MAPPINGS):
             parts = [*value.values(), *value]
         match parts if not isinstance(value, set | frozenset) else ():
             case [str(client), int(number), *_] if group_of(client) == "client":

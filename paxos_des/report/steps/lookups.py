@@ -21,7 +21,7 @@ from msgspec import Struct
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.storage import Storage
-from paxos_des.node.values.classes import SCALARS
+from paxos_des.node.values.classes import MAPPINGS, SCALARS
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.report.snapshots import (
     ABSENT,
@@ -56,7 +56,7 @@ class UnknownValueError(Exception):
 METHOD = sentinel("METHOD")
 """The value of an attribute that is a method."""
 _FIELD_GETTERS = (MemberDescriptorType, type(Expression.node))  # of slots, and of named tuples
-_MAPPINGS = (dict, OrderedDict, MappingProxyType)
+_MAPPINGS = (*MAPPINGS, OrderedDict, MappingProxyType)
 
 
 class Lookup:

@@ -26,7 +26,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.node.runtime.node_copies import Walk, content_of
-from paxos_des.node.values.classes import SCALARS
+from paxos_des.node.values.classes import MAPPINGS, SCALARS
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.node.values.identity import written_members
 from paxos_des.scenario.scenario import Scenario
@@ -57,7 +57,7 @@ _WRAPPERS = {
     types.MethodWrapperType: ("__self__",),
 }
 """Classes whose objects only refer to others, by these attributes."""
-_PLAIN_CONTAINERS = frozenset((dict, types.MappingProxyType, list, tuple, set, frozenset))
+_PLAIN_CONTAINERS = frozenset((*MAPPINGS, types.MappingProxyType, list, tuple, set, frozenset))
 """Iterating over one of these shows all that it holds."""
 _MISSING = sentinel("_MISSING")
 
