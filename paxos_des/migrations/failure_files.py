@@ -10,6 +10,8 @@ from paxos_des.migrations.saved_clients import EARLY_RETRY_US
 
 _VERSION_OF_0_14 = 6
 _LAST_WITH_EARLY_RETRIES = 5
+_FIRST_WITH_SAFETY_ALONE = 8
+"""Earlier versions noted `safety` with or without `liveness`, and always required progress."""
 _EARLY_RETRIES = {"early_retries": "on", "request_timeout": "2s", "client_retries": "on"}
 """With these defaults, a custom protocol's sticky client retried its first requests early."""
 
@@ -20,7 +22,11 @@ def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any
         document = translate_failure(document, where)
     if document.get("version") == _VERSION_OF_0_14:
         document = {**document, "scenario": with_saved_start(document["scenario"], "0.14.0")}
-    document = {**document, "found": _without_baselines(document["found"])}
+    found, version = _without_baselines(document["found"]), document.get("version")
+    is_recent = isinstance(version, int) and version >= _FIRST_WITH_SAFETY_ALONE
+    if found.get("checks") == "safety" and not is_recent:
+        found.setdefault("progress", "needed")
+    document = {**document, "found": found}
     return {key: value for key, value in document.items() if key != "core"}
 
 

@@ -28,25 +28,19 @@ GONE = (
     "ac199003/private_override.json",
 )
 """The failures that need not recur. All others are real bugs."""
-NEEDS_SEARCH = "72a71c61/LosesVotes.json"
-"""Its schedules no longer violate the saved check, but one in seven seeds of its search does."""
-LONG_SEARCH_SHARE = 2
-"""Enough for over 150 seeds. The usual share has about 30, which may all miss the bug."""
 
 
 @in_every_project
 @pytest.mark.usefixtures("no_fresh_process")
 def test_no_failure_passes_and_each_real_bug_recurs(project, monkeypatch):
     failures = [(f"{project}/{file}", saved) for file, saved in saved_failures()]
-    usual_events, usual_share = verdict.SIMILAR_EVENTS, verdict.SEARCH_SHARE
+    usual_events = verdict.SIMILAR_EVENTS
 
     assert failures
     for name, saved in failures:
         is_real = not any(fnmatch(name, one) for one in GONE)
         # A short search is the more likely to miss a bug, and to mistake that for a fix.
         monkeypatch.setattr(verdict, "SIMILAR_EVENTS", usual_events // (1 if is_real else 40))
-        share = LONG_SEARCH_SHARE if name == NEEDS_SEARCH else usual_share
-        monkeypatch.setattr(verdict, "SEARCH_SHARE", share)
 
         replayed = replay_failure(as_failure(saved, trust=True))
 

@@ -93,6 +93,20 @@ def test_a_fix_needs_liveness_only_if_the_search_has_checked_it(checks, expected
     assert (replayed.verdict, replayed.stuck is None) == (expected, expected == "ok"), replayed
 
 
+def test_an_old_failure_of_safety_needs_liveness_as_in_its_release():
+    write("lonely.py", LONELY)
+    report = fuzz(protocol="lonely.py:Member", seeds=1, clients=1, checks=["safety"], shrink=False)
+    report.bugs[0].failure.save("bug.json")
+    old = json.loads(Path("bug.json").read_text()) | {"version": 7}
+    del old["checksum"]
+    write("bug.json", json.dumps(old))
+    write("lonely.py", LONELY.replace("self.has_served = True", "pass"))
+
+    replayed = replay_failure("bug.json")
+
+    assert (replayed.verdict, replayed.stuck is None) == ("unknown", False), replayed
+
+
 GOSSIP = """
 from paxos_des import Node
 
