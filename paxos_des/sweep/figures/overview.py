@@ -156,7 +156,7 @@ def _cells(panels: int, facets: int, *, is_wide: bool) -> dict[tuple[int, int], 
 def _roles(table: pd.DataFrame, varied: Sequence[str]) -> tuple[str, list[str], list[str]]:
     """Return the column of the horizontal axis, those of the lines, and those of the facets."""
     names = changing(table, varied)
-    sizes = {name: table[name].nunique() for name in varied}
+    sizes = {name: table[name].nunique(dropna=False) for name in varied}
     if max(sizes.values()) > len(COLOURS):  # an axis has more room than a legend
         names.sort(key=sizes.__getitem__)
     *others, x = names
@@ -346,7 +346,7 @@ def _remarks_on_load(table: pd.DataFrame, varied: Sequence[str]) -> Iterator[str
     if measured_numbers(table, NO_CLIENT).any():
         yield "Where no client was up for a time, latencies omit that time."
     growing = measured_numbers(table, QUEUE_GROWS).groupby(
-        [table[key] for key in varied], observed=True
+        [table[key] for key in varied], dropna=False
     )
     if (growing.mean() >= OVERLOADED_MIN).any():
         yield "At some points the queue grows, so their results depend on the length of the run."
