@@ -1,18 +1,24 @@
 """Finds a fault that begins too late for any measured request to meet it."""
 
+from collections import defaultdict
 from collections.abc import Callable
+from typing import NamedTuple
+
+from simpy.events import Condition, Event, Process
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.impossible_faults import REPAIRS
 from paxos_des.cluster.run import Run
+from paxos_des.names import is_of_package
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.environment import Call
 from paxos_des.sim.events import STOPS, NemesisEvent, TraceEvent
 from paxos_des.sim.fault_kinds import RULES
 
 HARMFUL = RULES.keys() - REPAIRS - {"request"}
-HORIZONS_MAX, EVENTS_MAX = 100, 100_000
-"""How far to look for the first fault of `extend`: about a second of CPU time."""
+LOOKS = 64
+"""How often a run looks at what `extend` is waiting for."""
 
 
 class FaultTimes:
@@ -48,34 +54,79 @@ class FaultTimes:
         self._times_us.append(entry.time_us)
 
 
-def first_fault_of_extend(
-    extend: Callable[[Cluster], object], scenario: Scenario, seed: int
-) -> int | None:
-    """Return when `extend` injects its first fault, if necessary by simulating beyond the horizon.
-    The real horizon comes first, because `extend` may time its faults by it.
-    """
-    if scenario.nemesis or scenario.random_failures or scenario.has_script:
-        return None  # their faults cannot be told from it
-    watched: list[tuple[int, FaultTimes]] = []  # of each run, with the start of its load
+class Extended(NamedTuple):
+    """What a run shows of `extend`. Times count from the start of the load."""
 
-    def look(cluster: Cluster, faults: FaultTimes) -> None:
-        env = cluster.env
-        if faults.first_unplanned() is not None or cluster.trace.events > EVENTS_MAX:
-            env.stop()
-        env.call_at(env.now + scenario.horizon_us, lambda _: look(cluster, faults), None)
+    fault_us: int | None = None  # its first fault
+    waits_until_us: int | None = None  # its first wait beyond the horizon, unless that recurs
+
+
+class _Waits:
+    """Notes until when the user's processes and callbacks wait, by their place in the code."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._env, self._start_us = cluster.env, cluster.env.now
+        self._horizon_us = cluster.scenario.horizon_us
+        self._ends_us: defaultdict[object, set[int]] = defaultdict(set)
+        self._env.call_at(self._start_us + 1, self._look, None)
+
+    def _look(self, _: object) -> None:
+        for call in self._env.calls():
+            if (place := _place_of(call)) is not None:
+                self._ends_us[place].add(call[0] - self._start_us)
+        self._env.call_at(self._env.now + 1 + self._horizon_us // LOOKS, self._look, None)
+
+    def first_beyond_horizon(self) -> int | None:
+        """Return when the first such wait ends, unless it is in a loop, as for taking samples."""
+        firsts_us = map(min, self._ends_us.values())
+        return min((one for one in firsts_us if one >= self._horizon_us), default=None)
+
+
+def _place_of(call: Call) -> object:
+    """Return the code of the user that a scheduled call runs or resumes; None if there is none."""
+    _, _, function, argument = call
+    if not _is_ours(function):
+        return getattr(function, "__code__", type(function))
+    return _place_after(argument) if isinstance(argument, Event) else None
+
+
+def _place_after(event: Event) -> object:
+    for callback in event.callbacks or ():
+        waiting = getattr(callback, "__self__", None)
+        if isinstance(waiting, Process):
+            frame = getattr(waiting._generator, "gi_frame", None)
+            if frame and not is_of_package(frame.f_globals.get("__name__", "")):
+                return frame.f_code, frame.f_lasti
+        elif isinstance(waiting, Condition) and waiting is not event:  # as in `timeout | other`
+            if place := _place_after(waiting):
+                return place
+        elif not _is_ours(callback):
+            return getattr(callback, "__code__", type(callback))
+    return None
+
+
+def _is_ours(function: object) -> bool:
+    module = getattr(getattr(function, "func", function), "__module__", None)  # see `partial`
+    return module is None or is_of_package(module) or module.partition(".")[0] == "simpy"
+
+
+def watch_extend(extend: Callable[[Cluster], object], scenario: Scenario, seed: int) -> Extended:
+    """Make a run of the sweep, and return what `extend` does in it."""
+    if scenario.nemesis or scenario.random_failures or scenario.has_script:
+        return Extended()  # their faults cannot be told from it
+    watched: list[tuple[int, FaultTimes, _Waits]] = []  # with the start of the load
 
     def watch(cluster: Cluster) -> None:
-        watched.append((cluster.load_started_us, faults := FaultTimes(cluster)))
-        look(cluster, faults)
+        watched.append((cluster.load_started_us, FaultTimes(cluster), _Waits(cluster)))
 
     def observe(cluster: Cluster, _: object) -> None:
         cluster.on_load(lambda: watch(cluster))
 
-    for horizons in (1, HORIZONS_MAX):
-        with quiet_nodes():
-            longer = scenario.derive(horizon_us=horizons * scenario.horizon_us)
-            Run(longer, seed, (), "nothing", (), extend, observe)
-        for load_us, faults in watched:
-            if (at_us := faults.first_unplanned()) is not None:
-                return at_us - load_us
-    return None
+    with quiet_nodes():
+        Run(scenario, seed, (), "nothing", (), extend, observe)
+    if not watched:
+        return Extended()
+    load_us, faults, waits = watched[0]
+    if (at_us := faults.first_unplanned()) is not None:
+        return Extended(fault_us=at_us - load_us)
+    return Extended(waits_until_us=waits.first_beyond_horizon())

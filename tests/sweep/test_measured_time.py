@@ -106,12 +106,28 @@ def failing_at(*times_ms):
     return extend
 
 
-@pytest.mark.parametrize("at_ms", [2_500, 5_000, 30_000])
-def test_a_late_fault_of_a_users_process_is_refused(at_ms):
+def test_a_late_fault_of_a_users_process_is_refused():
     scenario = STEADY.replace(faults=[{"at": "1s", "fail": "acceptor-4"}], acceptors=5)
 
-    with pytest.raises(InputError, match=f"more than ({at_ms + 1_000}ms|{at_ms // 1_000 + 1}s)"):
-        sweep({}, scenario, replications=2, extend=failing_at(at_ms))
+    with pytest.raises(InputError, match="more than 3500ms"):
+        sweep({}, scenario, replications=2, extend=failing_at(2_500))
+
+
+def failing_in_a_process(cluster):
+    def outage():
+        yield cluster.env.timeout(SECOND)
+        yield cluster.env.timeout(4 * SECOND) | cluster.env.event()
+        cluster.machines["acceptor-0"].fail()
+
+    cluster.env.process(outage())
+
+
+@pytest.mark.parametrize("extend", [failing_at(5_000), failing_in_a_process])
+def test_a_users_process_that_waits_beyond_the_horizon_gets_a_warning(extend):
+    with pytest.warns(UserWarning, match="more than 6s") as caught:
+        sweep({}, STEADY, replications=1, extend=extend, diagnose=False)
+
+    assert [one.message.diagnostic.kind for one in caught] == ["biased-measurement"]
 
 
 def test_a_users_process_may_time_its_fault_by_the_horizon():
@@ -206,13 +222,17 @@ def test_all_rows_are_measured_until_after_the_longest_outage(key):
     assert list(table["availability"]) == pytest.approx([60 / 70, 30 / 70], abs=0.02)
 
 
-def test_an_error_in_a_fault_of_extend_is_raised_even_if_it_comes_after_the_horizon():
+@pytest.mark.parametrize("keys", [{}, {"protocol": Echo, "nodes": 1}], ids=["paxos", "custom"])
+def test_a_process_that_only_watches_never_runs_beyond_the_horizon(keys):
+    times_us = []
+
     def extend(cluster):
-        def outage():
-            yield cluster.env.timeout(5_000_000)
-            cluster.machines["acceptor_0"].fail()
+        def sample():
+            while True:
+                yield cluster.env.timeout(SECOND)
+                times_us.append(cluster.env.now - cluster.load_started_us)
 
-        cluster.env.process(outage())
+        cluster.env.process(sample())
 
-    with pytest.raises(KeyError, match="acceptor_0"):
-        sweep({"acceptors": [1]}, extend=extend, replications=1)
+    assert said(extend=extend, horizon="3s", **keys) == ""
+    assert max(times_us) <= 3 * SECOND
