@@ -25,6 +25,7 @@ class CallSite(NamedTuple):
     name: str | None
     use: Use
     use_after_waiting: Use  # of the value of `await call()` or `yield from call()`
+    is_indirect: bool  # the callee may be a local variable, or a field of another object
 
 
 class SourceFile:
@@ -34,6 +35,8 @@ class SourceFile:
     ----------
     sites
         The calls whose value may get lost, by the line and column at which they end.
+    variables
+        The attributes and global names that may stand for anything, unlike that of a plain `def`.
     """
 
     def __init__(self, source: str) -> None:
@@ -44,10 +47,33 @@ class SourceFile:
         self._parents: dict[ast.AST, ast.AST] = {}
         for parent in self._nodes:
             self._parents |= dict.fromkeys(ast.iter_child_nodes(parent), parent)
+        self.variables: set[str] = set()
+        self._locals: set[str] = set()
+        self._fields: set[str] = set()
+        for node in self._nodes:
+            self._add_variable(node)
         self.sites: dict[tuple[int | None, int | None], CallSite] = {}
         for call in self._nodes:
             if isinstance(call, ast.Call):
                 self._add(call)
+
+    def _add_variable(self, node: ast.AST) -> None:
+        match node:
+            case ast.keyword(str(name)):
+                self._fields.add(name)
+            case ast.Name(name, ast.Store()) if getattr(self._parents[node], "value", node) is None:
+                self._fields.add(name)  # an annotation without a value
+            case ast.Name(name, ast.Store()) | ast.MatchAs(_, str(name)) | ast.arg(name):
+                is_local = isinstance(self._scope_of(node), _Function)
+                (self._locals if is_local else self.variables).add(name)
+            case ast.Attribute(_, name, ast.Store()) | ast.alias(_, str(name)):
+                self.variables.add(name)
+            case ast.Call(ast.Name("setattr"), [_, ast.Constant(str(name)), _]):
+                self.variables.add(name)
+            case ast.Call(ast.Attribute(attr="update"), keywords=keywords):  # of `vars(self)`
+                self.variables.update(filter(None, (one.arg for one in keywords)))
+            case ast.Global(names):
+                self.variables.update(names)
 
     def _add(self, call: ast.Call) -> None:
         parent = self._parents[call]
@@ -55,7 +81,11 @@ class SourceFile:
         uses = self._use_of(call), self._use_of(parent) if is_awaited else Use.PASSED_ON
         if min(uses) < Use.PASSED_ON:
             name = getattr(call.func, "attr", None) or getattr(call.func, "id", None)
-            site = CallSite(call.lineno, ast.unparse(call), name, *uses)
+            if isinstance(call.func, ast.Attribute):
+                is_indirect = name in self._fields and ast.unparse(call.func.value) != "self"
+            else:
+                is_indirect = name in self._locals
+            site = CallSite(call.lineno, ast.unparse(call), name, *uses, is_indirect)
             self.sites[call.end_lineno, call.end_col_offset] = site
 
     def _use_of(self, value: ast.AST) -> Use:

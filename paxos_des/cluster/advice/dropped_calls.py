@@ -1,18 +1,20 @@
 """Finds the calls of a run that have no effect, because their result is dropped: a `sleep`,
 `receive` or `env.timeout` that nobody waits for, and a generator or coroutine that never runs.
 
-The source tells where a result is dropped, and every run tells what is called there. A place that
-calls a harmless function by that function's own name is looked at only once, so watching is cheap.
+The source tells where a result is dropped, and every run tells what is called there. A callback
+for each call would cost up to 30%, so a place is no longer watched once it has called a harmless
+function, unless the name that it calls may stand for something else next time.
 
 A missing `yield` is detected even if the call goes through a helper, a dispatch table or `getattr`.
-It is missed if the result is stored in an attribute or passed to a function, or if the module is
-first imported inside a function.
+It is missed if the result is stored in an attribute or passed to a function. Hosted programs are
+not watched.
 """
 
 import builtins
 import linecache
 import sys
-from collections import deque
+from collections import defaultdict, deque
+from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
 from functools import partial
 from inspect import CO_COROUTINE, CO_GENERATOR
@@ -25,7 +27,7 @@ from types import (
     MethodDescriptorType,
     MethodType,
 )
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from simpy import Timeout
 
@@ -36,9 +38,9 @@ from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.node_env.node_environment import NodeEnvironment
 from paxos_des.support.code_caches import code_cache
-from paxos_des.support.monitoring import monitor
+from paxos_des.support.monitoring import monitor, restore_monitoring
 from paxos_des.support.nested_code import nested_code
-from paxos_des.support.reachable_code import code_of
+from paxos_des.support.reachable_code import ReachableCode, code_of
 
 _WAIT = "nobody waits for `{}` (a process has to yield or await it)"
 _GENERATOR = "`{}` makes a generator that never runs (it needs yield from or start_process)"
@@ -69,10 +71,15 @@ class DroppedCall(NamedTuple):
 
 _FOUND: ContextVar[set[DroppedCall] | None] = ContextVar("dropped_calls", default=None)
 _sites: dict[int, dict[int, CallSite]] = {}
-"""The calls that are watched, by the `id` of their code and the offset of the instruction."""
-_watched: list[CodeType] = []  # so that no other code gets the same `id`
-_waiting_names = {"sleep", "receive", "timeout"}
-"""With those of all generators and coroutines, because an override or a namesake may be one."""
+"""The calls that are watched, by the `id` of their code and the offset of the instruction. The
+monitor keeps that code alive, so no other code gets the same `id`."""
+_ambiguous = {"sleep", "receive", "timeout", "Timeout"}
+"""Names that may stand for a harmless function in one call, and for a wait, a generator or a
+coroutine in the next."""
+_disabled: dict[str, list[CodeType]] = defaultdict(list)
+"""The code in which calls by a name are no longer watched, until that name becomes ambiguous."""
+_incomplete: dict[type, int] = {}
+"""The classes whose functions have yet to import some code, with the number of modules so far."""
 
 
 class CallWatch:
@@ -80,8 +87,9 @@ class CallWatch:
 
     def __init__(self, scenario: Scenario) -> None:
         self.found: set[DroppedCall] = set()
+        restore_monitoring()
         for kind in scenario.definition.classes:
-            _watch(kind)
+            _watch_class(kind)
 
     def open(self) -> None:
         self._token = _FOUND.set(self.found)
@@ -91,19 +99,52 @@ class CallWatch:
 
 
 @code_cache(maxsize=256)
-def _watch(kind: type) -> None:
-    if is_of_package(kind) or program_hooks().is_program(kind):
-        return
-    for function in code_of(kind).functions:
+def _watch_class(kind: type) -> None:
+    if not (is_of_package(kind) or program_hooks().is_program(kind)):
+        _watch(kind, code_of(kind))
+
+
+def _watch(kind: type, reachable: ReachableCode) -> None:
+    if reachable.late_names:
+        _incomplete[kind] = len(sys.modules)
+    _ambiguous.update(_resumable_names(reachable.objects.values()))
+    for function in reachable.functions:
+        lines = linecache.getlines(function.__code__.co_filename, function.__globals__)
+        file = source_file("".join(lines))
+        _ambiguous.update(file.variables)
         for code in nested_code(function.__code__):
             if _is_resumable(code):
-                _waiting_names.add(code.co_name)
+                _ambiguous.add(code.co_name)
             if id(code) not in _sites:
-                lines = linecache.getlines(code.co_filename, function.__globals__)
-                _sites[id(code)] = _sites_in(code, source_file("".join(lines)))
-                _watched.append(code)
-            if _sites[id(code)]:
+                _sites[id(code)] = _sites_in(code, file)
                 monitor(code, sys.monitoring.events.CALL, _on_call)
+    for name in _ambiguous.intersection(_disabled):
+        for code in _disabled.pop(name):
+            monitor(code, sys.monitoring.events.CALL, _on_call)
+
+
+def _resumable_names(objects: Iterable[Any]) -> Iterator[str]:
+    """Yield the generators and coroutines among some objects and their methods, even those that a
+    library defines or a decorator has made.
+    """
+    members, kinds = [], {}
+    for one in objects:
+        if type(one) is FunctionType:
+            members.append((one.__name__, one))
+        for base in (one if issubclass(type(one), type) else type(one)).__mro__:
+            kinds[id(base)] = base
+    for kind in kinds.values():
+        members += vars(kind).items()
+    for name, member in members:
+        if type(member) is FunctionType and _is_resumable(member.__code__):
+            yield name
+
+
+def _watch_imported_code() -> None:
+    for kind, modules in list(_incomplete.items()):
+        if modules != len(sys.modules):
+            _incomplete.pop(kind, None)
+            _watch(kind, ReachableCode(kind))
 
 
 def _is_resumable(code: CodeType) -> bool:
@@ -118,19 +159,24 @@ def _sites_in(code: CodeType, file: SourceFile) -> dict[int, CallSite]:
     return sites
 
 
-def _on_call(code: CodeType, offset: int, callee: object, _: object) -> object:
+def _on_call(code: CodeType, offset: int, callee: Any, _: object) -> object:  # noqa: ANN401 - any callable
     """Look at a call in watched code. Python reports no more calls at a place after `DISABLE`."""
+    if _incomplete:
+        _watch_imported_code()
     site = _sites[id(code)].get(offset)
     if site is None or site.use is Use.PASSED_ON:
         return sys.monitoring.DISABLE
-    while type(callee) in (MethodType, partial):
-        callee = callee.__func__ if type(callee) is MethodType else callee.func  # type: ignore[attr-defined] # of a `partial`
+    while type(callee) is MethodType or type(callee) is partial:
+        callee = callee.__func__ if type(callee) is MethodType else callee.func
     called = callee.__code__ if type(callee) is FunctionType else None
     if callee is Timeout or called is _SLEEP or called is _RECEIVE or called is _ENV_TIMEOUT:
         _note(sys._getframe(1), _WAIT)
     elif called is not None and _is_resumable(called):
         _note(sys._getframe(1), _COROUTINE if called.co_flags & CO_COROUTINE else _GENERATOR)
-    elif type(callee) in _NAMED and callee.__name__ == site.name not in _waiting_names:  # type: ignore[attr-defined] # they all have one
+    elif site.name in _ambiguous or site.is_indirect:
+        return None
+    elif issubclass(type(callee), _NAMED) and callee.__name__ == site.name:  # not by a property
+        _disabled[callee.__name__].append(code)
         return sys.monitoring.DISABLE
     return None
 

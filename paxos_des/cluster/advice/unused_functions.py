@@ -3,8 +3,8 @@
 import inspect
 import sys
 from collections.abc import Collection, Iterable, Iterator
-from contextlib import contextmanager
-from types import CodeType, FunctionType
+from contextlib import contextmanager, suppress
+from types import CodeType, FrameType, FunctionType
 
 from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node import Node
@@ -32,11 +32,14 @@ class FirstCalls:
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Notice the calls in this context."""
-        for function in list(self.uncalled):
-            if not monitor(function.__code__, sys.monitoring.events.PY_START, _on_start):
-                del self.uncalled[function]  # it may well run
+        self.uncalled[_probe] = None  # type: ignore[index] # it is a function
+        for function in self.uncalled:
+            monitor(function.__code__, sys.monitoring.events.PY_START, _on_start)
         _WATCHES.append(watch := (self, len(CALLERS.get()) or 1))  # a test has yet to call us
         try:
+            _probe()
+            if _probe in self.uncalled:  # Python reports no events at a debugger's prompt
+                self.uncalled.clear()
             yield
         finally:
             _WATCHES.remove(watch)
@@ -46,15 +49,30 @@ _WATCHES: list[tuple[FirstCalls, int]] = []
 """Each with the depth of its call. A run that a callback has started is deeper."""
 
 
+def _probe() -> None:
+    """Do nothing. If this call goes unnoticed, any other function may run unnoticed too."""
+
+
 def _on_start(code: CodeType, _offset: int) -> object:
     is_awaited = False
     for calls, depth in _WATCHES:
-        for function in [one for one in calls.uncalled if one.__code__ is code]:
-            if len(CALLERS.get()) > depth:
-                is_awaited = True
+        for function in list(calls.uncalled):
+            if function.__code__ is not code:
+                continue
+            if len(CALLERS.get()) <= depth and _has_closure_of(function, sys._getframe(1)):
+                calls.uncalled.pop(function, None)
             else:
-                del calls.uncalled[function]
+                is_awaited = True
     return None if is_awaited else sys.monitoring.DISABLE
+
+
+def _has_closure_of(function: FunctionType, frame: FrameType) -> bool:
+    """Tell apart the functions that one factory has made, which share their code."""
+    for name, cell in zip(frame.f_code.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(KeyError, ValueError):  # the variable has no value yet
+            if frame.f_locals[name] is not cell.cell_contents:
+                return False
+    return True
 
 
 class UnusedFunctions(FirstCalls):
