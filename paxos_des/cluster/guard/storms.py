@@ -22,8 +22,8 @@ BURST_US, BURST_MAX = 50_000, 3_000
 class Bursts:
     """Counts the actions of nodes in short periods, from `from_us` on."""
 
-    def __init__(self) -> None:
-        self.from_us = self.largest = 0
+    def __init__(self, from_us: float) -> None:
+        self.from_us, self.largest = from_us, 0
         self._since_us = self._actions = 0
 
     def add_action(self, now_us: int) -> bool:
@@ -41,11 +41,11 @@ BURSTS: ContextVar[Bursts | None] = ContextVar("bursts", default=None)
 
 
 @contextmanager
-def limiting_bursts() -> Iterator[Bursts]:
+def limiting_bursts(from_us: float = 0) -> Iterator[Bursts]:
     """Stop the runs of a block at a burst, as if it were a storm. That is no finding: it only
     spares a search the cost of a storm that it would not report.
     """
-    with BURSTS.set(bursts := Bursts()):
+    with BURSTS.set(bursts := Bursts(from_us)):
         yield bursts
 
 

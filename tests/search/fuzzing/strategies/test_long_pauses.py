@@ -196,8 +196,9 @@ class CatchesUp(Numbers):
         self.set_timer(timer, max(0, self.due - self.now))
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_protocol_that_makes_up_for_missed_ticks_is_not_blamed():
-    report = fuzz(protocol=CatchesUp, seeds=20, **FIND)
+    report = fuzz(protocol=CatchesUp, seeds=40, **FIND)
 
     assert report.verdict == "ok"
     assert report.kinds["long pauses"] > 0
@@ -255,7 +256,7 @@ CORRECT = {"params": {"forgets": False}}
 
 
 def test_a_loop_that_catches_up_only_while_a_request_waits_is_not_blamed():
-    report = fuzz(protocol=Resends, seeds=16, **THREE, **CORRECT)
+    report = fuzz(protocol=Resends, seeds=16, nodes=3, think_max="0s", event_limit=5_000, **CORRECT)
 
     assert (report.verdict, report.unknown) == ("ok", 0)
     assert report.kinds["long pauses"] > 0
