@@ -107,7 +107,7 @@ class InstanceChecks:
             _refuse_second_model("self.model")
         if cluster.env.now == 0:
             self._model = model  # clients start last, so it sees every request
-            check = Linearizability(model, timed_out=cluster.scenario.timed_out, is_custom=True)
+            check = Linearizability(model, timed_out=cluster.scenario.timed_out)
             self._suite.add(check, cluster.trace)
 
     def _new_checks(self, runtime: Runtime, attribute: str) -> list[Callable[..., Any]]:

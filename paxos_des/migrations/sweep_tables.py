@@ -23,6 +23,7 @@ These are the other additions, by version and the release that first wrote it:
 - 10 (0.12): `answered_without_quorum`, `start_up_latency_us`, `retry_bias`, `leader_not_asked`;
   `numeric_metrics` in the provenance.
 - 11 (0.13): `unknown_reason`, `may_hide_outage`, `may_miss_leader`; `checks` in the provenance.
+- 14 (0.17): `client_names`.
 """
 
 import json

@@ -1,8 +1,11 @@
 """A sweep shows a custom protocol one request at a time per client, at the full rate."""
 
+import json
+
 import pytest
 
 from paxos_des import Node
+from paxos_des.cli.main import main
 from paxos_des.search import Failure
 from paxos_des.sweep import rerun, sweep
 
@@ -82,3 +85,29 @@ def test_clients_keep_their_numbers_when_their_machine_crashes():
         table = sweep({}, protocol=Sessions, faults=[crash], fsync="1ms", **OUTAGE)
 
     assert list(table[["verdict", "unanswered"]].iloc[0]) == ["ok", 0]
+
+
+class KnowsOneClient(Echo):
+    def on_request(self, request):
+        assert request.client == "client-0"
+        super().on_request(request)
+
+
+def test_the_table_counts_the_client_names():
+    keys = {"protocol": Echo, "horizon": "1500ms", "replications": 1, "diagnose": False}
+
+    quick, slow = sweep({"delay": ["100us", "50ms"]}, **keys)["client_names"]
+
+    assert quick < slow
+    assert slow >= 5  # 50 requests a second, each of which takes 100 ms
+
+
+@pytest.mark.parametrize("protocol", ["Echo", "KnowsOneClient"])
+def test_the_command_mentions_the_pool_only_if_it_is_used(protocol, capsys, snapshot):
+    def notes(*options):
+        arguments = ["--protocol", f"{__file__}:{protocol}", "--vary", "delay=50ms", *options]
+        main(["sweep", *arguments, "--replications", "1", "--jobs", "1", "--no-diagnose", "--json"])
+        return [one for one in json.loads(capsys.readouterr().out)["warnings"] if "names" in one]
+
+    assert notes() == snapshot
+    assert notes("--set", "max_in_flight=1") == []

@@ -24,6 +24,11 @@ class ClientPool:
         self.origins: dict[RequestId, RequestId] = {}
         """The machine and sequence number behind each alias."""
 
+    @property
+    def name_count(self) -> int:
+        """How many client names the protocol has seen."""
+        return len(self._numbers)
+
     def alias(self, machine: NodeId, sequence: int) -> RequestId:
         """Return the client and number that the protocol sees. The first call chooses them."""
         if (request := (machine, sequence)) not in self._aliases:
