@@ -11,4 +11,45 @@ REPLIES = [
     broken("replies.py:HastyModel", fuzz="violated", hypothesis="violated", in_ci=True),
 ]
 
-ROWS = [*REPLIES]
+WIPE = 'faults=[{at="1s", wipe="node-1", duration="10ms"}]'
+CALM = ("nemesis=none", "drop=0")
+TIMED = (*CALM, "liveness_deadline=3s", "horizon=8s")
+SPLIT = 'faults=[{at="100ms", partition=[["node-1", "node-2"], ["node-0", "node-3", "node-4"]]}]'
+LOSES_ONE = (*TIMED, 'faults=[{at="0s", crash="node-1"}]')
+LOSES_TWO = (*TIMED, 'faults=[{at="0s", crash="node-1"}, {at="0s", crash="node-2"}]')
+REPLACED = {"keys": (*CALM, WIPE, "grace_period=3s"), "in_ci": True}
+MEMBERS = [
+    correct("spares.py:Spares", **everywhere("ok"), seeds=range(12)),
+    correct("spares.py:Spares", label="two voters down", run="unknown", keys=LOSES_TWO, in_ci=True),
+    correct(
+        "spares.py:LeavesWhenWiped",
+        run="unknown",
+        in_ci=True,
+        keys=(*TIMED, 'faults=[{at="0s", crash="node-2"}, {at="90ms", wipe="node-1"}]'),
+    ),
+    correct(
+        "spares.py:Spares",
+        label="the leader is with the spares",
+        run="unknown",
+        in_ci=True,
+        keys=(*TIMED, SPLIT),
+    ),
+    broken("spares.py:NeedsAllVoters", run="violated", keys=LOSES_ONE, in_ci=True),
+    broken("spares.py:NeedsAllVoters", label="search", fuzz="violated", seeds=range(60)),
+    correct("one_decision.py:Decides", fuzz="ok", hypothesis="ok", seeds=range(20)),
+    correct(
+        "one_decision.py:Decides",
+        label="two voters down",
+        run="unknown",
+        keys=LOSES_TWO,
+        in_ci=True,
+    ),
+    broken("one_decision.py:DecidesWithAll", run="violated", keys=LOSES_ONE, in_ci=True),
+    correct("blank.py:Blank", run="ok", fuzz="ok", hypothesis="ok", keys=(WIPE,), in_ci=True),
+    broken("blank.py:KeepsIdentity", fuzz="violated", keys=(WIPE,)),
+    broken("blank.py:BlankForgets", fuzz="violated", keys=(WIPE,), in_ci=True),
+    correct("readmitted.py:Readmitted", run="ok", **REPLACED),
+    broken("readmitted.py:NeverAdmitted", run="violated", **REPLACED),
+]
+
+ROWS = [*MEMBERS, *REPLIES]
