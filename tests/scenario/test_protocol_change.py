@@ -31,6 +31,8 @@ class Tally(Node):
 
 
 class Voter(Node):
+    def on_start(self): ...
+
     def on_message(self, sender, message): ...
 
 

@@ -1,6 +1,7 @@
 """A subclass of one role of a custom protocol replaces that role."""
 
 import json
+import re
 import sys
 from importlib import import_module
 from itertools import count
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 from shell import assert_refuses, in_process
 
-from paxos_des import Scenario
+from paxos_des import Scenario, ScenarioError
 from paxos_des.scenario.scenario import as_scenario
 
 BODIES = {
@@ -27,6 +28,11 @@ BODIES = {
     "sends": "def on_request(self, request): self.reply(request, self.send(self.peers, 1))",
     "echoes": "def on_message(self, sender, message): self.send(sender, message)",
     "calls": "def on_start(self): self.send(self.peers, 1)\n    on_message = lambda *_: None",
+    "decides": "def on_start(self): self.learned(0, self.send(self.peers, 1) or 1)",
+    "listens": "def on_request(self, _): self.send(self.peers, 1)\n    def on_message(*_): pass",
+    "judges": "on_start = on_message = lambda *_: None\n    invariants = [lambda nodes: None]",
+    "pings": "def run(self): yield self.learned(self.send(self.peers, Ping()), Pong)",
+    "pongs": "def run(self): yield self.learned(self.send(self.peers, Pong()), Ping)",
     "fails": "def on_start(self): assert len(self.nodes) == 3",
 }
 NUMBERS = count()
@@ -40,7 +46,7 @@ def folder(tmp_path, monkeypatch):
 
 def write(classes, imports="paxos_des", folder=".", prefix="roles", end=""):
     """Write a file with a new name, and return that name."""
-    source = f"from {imports.removesuffix('.py')} import *\n"
+    source = f"from {imports.removesuffix('.py')} import *\nclass Ping: pass\nclass Pong: pass\n"
     for name, body in map(str.split, classes.split(", ")):
         source += f"class {name}{'' if '(' in name else '(Node)'}:\n    {BODIES[body]}\n"
     file = Path(folder, f"{prefix}_{next(NUMBERS)}.py")
@@ -115,7 +121,6 @@ def test_the_refusal_of_two_variants_names_one_that_works(is_beside):
         (PAXOS, "Acceptor", "acceptor=Acceptor leader=Leader"),
         (PAXOS, "Leader", "acceptor=Acceptor leader=Leader"),
         ("Voter votes, Chief leads", "Chief", "voter=Voter chief=Chief"),
-        ("Acceptor helps, Leader serves", "Leader", "node=Leader"),
         ("Hand helps, Boss sends", "Boss", "hand=Hand boss=Boss"),
         ("Hand echoes, Boss calls", "Boss", "hand=Hand boss=Boss"),
         ("Hand learns, Boss calls", "Hand", "hand=Hand boss=Boss"),
@@ -124,7 +129,7 @@ def test_the_refusal_of_two_variants_names_one_that_works(is_beside):
         ("Boss asks, Worker helps", "Boss", "boss=Boss worker=Worker"),
         ("Boss asks, Worker helps", "Worker", "boss=Boss worker=Worker"),
         ("Boss asks, Worker helps, Mine(Boss) asks", "Mine", "boss=Mine worker=Worker"),
-        ("Raft serves, Monitor helps", "Raft", "node=Raft"),
+        ("Paxos decides, Gossip decides", "Gossip", "node=Gossip"),
         ("Raft serves, Zab serves", "Zab", "node=Zab"),
         ("Raft serves, Gossip greets", "Gossip", "node=Gossip"),
     ],
@@ -136,11 +141,58 @@ def test_a_role_that_is_named_alone_joins_the_others(classes, name, expected, pr
     assert classes_of(Scenario(protocol=getattr(import_module(Path(file).stem), name))) == expected
 
 
-@pytest.mark.parametrize(("file", "body"), [("zab.py", "serves"), ("watched.py", "notes")])
-def test_the_name_of_a_file_or_an_attribute_is_no_address(file, body):
-    Path(write(f"Zab {body}, Monitor helps")).rename(file)
+UNCLEAR = [
+    "Boss listens, Hand learns",
+    "Boss serves, Hand helps",
+    "Boss listens, Hand judges",
+    "Boss pings, Hand pongs",
+]
 
-    assert classes_of(Scenario(protocol=f"{file}:Zab")) == "node=Zab"
+
+@pytest.mark.parametrize("classes", UNCLEAR)
+@pytest.mark.parametrize("name", ["Boss", "Hand"])
+def test_an_unclear_name_is_refused_with_both_spellings(classes, name):
+    file = write(classes)
+    module = import_module(Path(file).stem)
+    expected = ["boss=Boss hand=Hand", f"node={name}"]
+
+    code, _, said = in_process("run", f"{file}:{name}")
+    with pytest.raises(ScenarioError) as refusal:
+        Scenario(protocol=getattr(module, name))
+
+    assert code == 2
+    options = re.findall(r"`--protocol\s(.*?)`", said)
+    assert [classes_of(Scenario(protocol=one)) for one in options] == expected
+    keys = [eval(one, vars(module)) for one in re.findall("`protocol=(.*?)`", str(refusal.value))]  # noqa: S307
+    assert [classes_of(Scenario(protocol=one)) for one in keys] == expected
+
+
+@pytest.mark.parametrize("classes", UNCLEAR)
+def test_a_declaration_or_the_counts_settle_an_unclear_name(classes):
+    declared = write(classes, end="PROTOCOL = {'boss': Boss, 'hand': Hand}")
+    name = f"{write(classes)}:Boss"
+
+    assert classes_of(Scenario(protocol=f"{declared}:Boss")) == "boss=Boss hand=Hand"
+    assert classes_of(Scenario(protocol=name, nodes={"hand": 2})) == "boss=Boss hand=Hand"
+    assert classes_of(Scenario(protocol=name, nodes=2)) == "node=Boss"
+
+
+def test_a_neighbour_does_not_hide_that_two_classes_answer_each_other():
+    with pytest.raises(ScenarioError):
+        Scenario(protocol=f"{write('Boss pings, Hand pongs, Paxos decides')}:Boss")
+
+
+def test_an_object_runs_without_its_unrelated_neighbours():
+    module = import_module(Path(write("Raft listens, Gossip greets")).stem)
+
+    assert classes_of(Scenario(protocol=module.Gossip)) == "node=Gossip"
+
+
+def test_a_file_does_not_run_the_variants_of_a_protocol_as_its_roles():
+    file = write("Paxos decides, Fast(Paxos) decides, Cheap(Paxos) decides")
+
+    assert_refuses("name one", in_process("run", file))
+    assert classes_of(Scenario(protocol=f"{file}:Fast")) == "node=Fast"
 
 
 @pytest.mark.parametrize("base", ["helps", "checks", "learns"])
@@ -194,11 +246,9 @@ def test_two_whole_protocols_in_a_file_do_not_run_as_one_cluster():
     assert_refuses("name one", in_process("run", write("Raft serves, Zab serves")))
 
 
-def test_a_dict_draws_in_a_helper_but_not_a_class_that_needs_no_other():
-    end = "GROUPS = {'leader': Raft, 'acceptor': Idle}"
-    file = write("Raft serves, Idle helps, Zab serves", end=end)
+def test_a_dict_of_alternatives_draws_in_no_other_class():
+    file = write("Raft serves, Zab serves", end="BY_NAME = {'raft': Raft, 'zab': Zab}")
 
-    assert classes_of(Scenario(protocol=f"{file}:Idle")) == "leader=Raft acceptor=Idle"
     assert classes_of(Scenario(protocol=f"{file}:Raft")) == "node=Raft"
 
 

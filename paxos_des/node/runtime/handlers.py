@@ -45,3 +45,18 @@ def has_own_method(kind: type, name: str, arguments: int) -> bool:
     # `inspect` finds no signature for a decorator that is written as a class.
     is_decorator = ismethoddescriptor(method) and not hasattr(method, "__wrapped__")
     return (is_decorator and callable(method)) or accepts(method, 1 + arguments)
+
+
+def handlers_of(kind: type[Node]) -> set[str]:
+    """Return `run` and the methods named `on_…`, as far as a class adds or overrides them."""
+    names = (name for name in dir(kind) if name == "run" or name.startswith("on_"))
+    return {name for name in names if getattr(kind, name) is not getattr(Node, name, None)}
+
+
+def is_passive(kind: type[Node]) -> bool:
+    """Return whether a class has no handler that is called before another node sends to it."""
+    return not has_main_process(kind) and handlers_of(kind).isdisjoint(("on_start", "on_request"))
+
+
+def has_checks(kind: type[Node]) -> bool:
+    return bool(kind.invariants or kind.eventually or kind.model)

@@ -178,7 +178,7 @@ class Recurses(Node):
 def test_a_process_that_starts_itself_ends_the_run_at_once(monkeypatch, process):
     monkeypatch.setattr("paxos_des.sim.node_env.env_processes.STARTS_MAX", 100)
     monkeypatch.setattr(Recurses, "first", process)
-    scenario = Scenario(protocol=Recurses, faults="none")
+    scenario = Scenario(protocol=Recurses, nodes=3, faults="none")
 
     (violation,) = simulate(scenario).violations
 
