@@ -84,9 +84,10 @@ def _local_cluster(jobs: int) -> Any:  # noqa: ANN401 - Dask has no types
         # Dask replaces the string "0" with its own seed, and the environment overrides its config.
         os.environ[_HASH_SEED] = "00" if given == "0" else given
         settings[f"distributed.nanny.pre-spawn-environ.{_HASH_SEED}"] = os.environ[_HASH_SEED]
+    make_cluster = distributed.LocalCluster  # importing it adds the defaults that `settings` change
     try:
         with dask.config.set(settings):
-            return distributed.LocalCluster(
+            return make_cluster(
                 n_workers=jobs, threads_per_worker=1, processes=True, host="127.0.0.1",
                 dashboard_address=None, memory_limit=None, silence_logs=logging.CRITICAL,
             )  # fmt: skip
