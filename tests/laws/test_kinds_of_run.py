@@ -58,12 +58,22 @@ def searched(protocol, keys):
     return as_fuzzed(Unnamed(protocol, keys).scenario(), DEFAULT, is_named=False)[0]
 
 
+NEED_OTHER_VALUES = {
+    (VARIANT, "requests"): {"deposed leaders"},
+    (VARIANT, "first_contact"): {"deposed leaders"},
+    (VARIANT, "delay"): {"stale messages"},
+    (VARIANT, "disk_faults"): {"split writes", "lagging splits"},
+}
+"""These kinds need the values of `own`, which are not the defaults of Paxos."""
+
+
 @pytest.mark.parametrize("protocol", OFF_SWITCHES)
 def test_a_default_value_removes_no_kind_of_run(protocol):
     usual = planned_kinds(searched(protocol, {}))
 
     for key, value in defaults_of(protocol).items():
-        assert planned_kinds(searched(protocol, {key: value})) == usual, key
+        kept = [kind for kind in usual if kind not in NEED_OTHER_VALUES.get((protocol, key), ())]
+        assert planned_kinds(searched(protocol, {key: value})) == kept, key
 
 
 @pytest.mark.sampled(every=45)
