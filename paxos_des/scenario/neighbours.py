@@ -88,7 +88,10 @@ def _import_statements(source: bytes) -> list[tuple[str, str]]:
         with warnings.catch_warnings(action="ignore"):
             tree = ast.parse(source)
     except SyntaxError, ValueError, RecursionError:  # its import will say so
-        return [(name.decode(), "") for name in re.findall(rb"(?m)^(?:from|import) (\w+)", source)]
+        return [
+            (name.decode(), "")
+            for name in re.findall(rb"(?m)^(?:lazy )?(?:from|import) (\w+)", source)
+        ]
     optional = {line for top in tree.body if isinstance(top, ast.If) for line in top.body}
     found = []
     for node in ast.walk(tree):

@@ -16,7 +16,6 @@ lazy from distributed.comm import CommClosedError
 from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.support.child_processes import ignore_sigint_in_children
 from paxos_des.support.extras import require_packages
-from paxos_des.workers.pool import usable_cores
 
 CONNECT_S = 5.0
 """The time that a scheduler has to answer."""
@@ -34,7 +33,7 @@ def requested_executor(
     if address != "local" and jobs is not None:
         message = "--jobs: expected --dask local or no --dask: a cluster has its own processes"
         raise InputError(message)
-    return dask_executor(address, jobs or usable_cores(), tell)
+    return dask_executor(address, jobs or os.process_cpu_count() or 1, tell)
 
 
 def count_workers(executor: Any, max_seconds: float | None = None) -> int:  # noqa: ANN401 - Dask has no types

@@ -6,15 +6,16 @@ Some kinds of class that protocols use for their messages need a rule of their o
 
 import dataclasses
 import marshal
+import struct
 import sys
 import threading
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from enum import Enum
 from functools import lru_cache
 from pkgutil import resolve_name
-from types import CodeType, FunctionType, ModuleType
-from typing import IO, Any, ForwardRef
+from types import CodeType, FunctionType, LazyImportType, ModuleType
+from typing import IO, Any, ForwardRef, TypeAliasType
 from weakref import WeakKeyDictionary
 
 import cloudpickle
@@ -31,15 +32,17 @@ _LOCKS = {type(threading.Lock()): threading.Lock, type(threading.RLock()): threa
 
 
 @contextmanager
-def code_pickler(file: IO[bytes], modules: Mapping[str, ModuleType]) -> Iterator[Any]:
+def code_pickler(
+    file: IO[bytes], modules: Mapping[str, ModuleType], imported: Collection[str] = ()
+) -> Iterator[Any]:
     """Give a pickler that pickles what these modules define by value. They arrive empty, and get
-    the names that their functions use.
+    the names that their functions use. The receiver has its own copy of the `imported` modules.
     """
     added = modules.keys() - cloudpickle.list_registry_pickle_by_value()
     for name in added:
         cloudpickle.register_pickle_by_value(modules[name])
     try:
-        yield _Pickler(file, modules)
+        yield _Pickler(file, modules, imported)
     finally:
         for name in added:
             cloudpickle.unregister_pickle_by_value(modules[name])
@@ -56,12 +59,25 @@ class _Globals:
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    def __init__(self, file: IO[bytes], modules: Mapping[str, ModuleType]) -> None:
+    def __init__(
+        self, file: IO[bytes], modules: Mapping[str, ModuleType], imported: Collection[str]
+    ) -> None:
         super().__init__(file)
-        self._modules = modules
-        self.globals_ref.update({id(vars(one)): _Globals(one) for one in modules.values()})
+        self._modules, self._imported = modules, imported
+        for module in (*modules.values(), *map(sys.modules.__getitem__, imported)):
+            self.globals_ref[id(vars(module))] = _Globals(module)
 
-    def reducer_override(self, one: Any) -> Any:  # noqa: ANN401, C901, PLR0911 - a rule for each type
+    def reducer_override(self, one: Any) -> Any:  # noqa: ANN401, C901, PLR0911, PLR0912 - a rule for each type
+        if isinstance(one, type | FunctionType) and self._is_imported(one):
+            return NotImplemented  # cloudpickle would send all of `__main__` by value
+        if type(one) is LazyImportType:  # it is unused, or it has failed
+            return _lazy_import, (repr(one).split("'")[1],)
+        if type(one) is struct.Struct:
+            return struct.Struct, (one.format,)
+        if type(one) is sentinel and one.__module__ in self._modules:
+            return _make_sentinel, (one.__module__, one.__name__, repr(one))
+        if type(one) is TypeAliasType and one.__module__ in self._modules:
+            return _reduce_alias(one)
         if isinstance(one, ModuleType) and one.__name__ in self._modules:
             known = vars(one).keys() & ("__file__", "__package__")
             return ModuleType, (one.__name__,), {name: vars(one)[name] for name in known}
@@ -87,6 +103,48 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if not isinstance(one, type) or reduced is NotImplemented or not reduced[2:]:
             return reduced
         return _reduce_struct(one) if issubclass(one, msgspec.Struct) else _anew(one, reduced)
+
+    def _is_imported(self, code: type | FunctionType) -> bool:
+        """Return whether the receiver can find a class or function by its name."""
+        if code.__module__ not in self._imported:
+            return False
+        found: object = sys.modules[code.__module__]
+        for name in code.__qualname__.split("."):
+            found = getattr(found, name, None)
+        return found is code
+
+
+def _lazy_import(name: str) -> object:
+    names: dict[str, object] = {}
+    exec(f"lazy import {name} as found", names)  # noqa: S102 - only a statement makes one
+    return names["found"]
+
+
+def _make_sentinel(module: str, name: str, text: str) -> object:
+    made: Any = sentinel(name, repr=text)
+    made.__module__ = module
+    return made
+
+
+def _reduce_alias(alias: TypeAliasType) -> tuple[Any, ...]:
+    """Reduce a `type` alias. Its value arrives later, because it may refer to the alias itself."""
+    names = {}
+    with suppress(NameError, ImportError):  # it names what only a type checker has
+        names["__aliased__"] = alias.__value__
+    parameters = [one.__name__ for one in alias.__type_params__]
+    arguments = alias.__module__, alias.__name__, parameters
+    return _make_alias, arguments, names, None, None, _fill_alias
+
+
+def _make_alias(module: str, name: str, parameters: list[str]) -> object:
+    names: dict[str, object] = {"__name__": module}
+    brackets = f"[{', '.join(parameters)}]" if parameters else ""
+    exec(f"type {name}{brackets} = __aliased__", names)  # noqa: S102 - only a statement is lazy
+    return names[name]
+
+
+def _fill_alias(alias: Any, names: dict[str, object]) -> None:  # noqa: ANN401 - its function has no type
+    alias.evaluate_value.__globals__.update(names)
 
 
 def _cached(function: Callable[..., object], parameters: dict[str, Any]) -> object:
@@ -139,12 +197,17 @@ def _reduce_struct(kind: type[msgspec.Struct]) -> tuple[Any, ...]:
     attributes = {name: value for name, value in vars(kind).items() if name not in made}
     if hasattr(kind, "__post_init__"):
         attributes["__post_init__"] = kind.__post_init__
-    return _make_struct, (kind.__name__, fields, options), attributes, None, None, _fill_struct
+    arguments = type(kind), kind.__name__, fields, options
+    return _make_struct, arguments, attributes, None, None, _fill_struct
 
 
-def _make_struct(name: str, fields: dict[str, dict[str, Any]], options: dict[str, Any]) -> type:
-    made = [(field, Any, msgspec.field(**settings)) for field, settings in fields.items()]
-    return msgspec.defstruct(name, made, **options)
+def _make_struct(
+    metaclass: type[type], name: str, fields: dict[str, dict[str, Any]], options: dict[str, Any]
+) -> type:
+    bases, namespace = options.pop("bases"), options.pop("namespace")
+    namespace["__annotations__"] = dict.fromkeys(fields, Any)
+    namespace |= {field: msgspec.field(**settings) for field, settings in fields.items()}
+    return metaclass(name, bases, namespace, **options)
 
 
 def _fill_struct(kind: type, attributes: dict[str, Any]) -> None:
@@ -152,6 +215,6 @@ def _fill_struct(kind: type, attributes: dict[str, Any]) -> None:
         setattr(kind, name, value)
 
 
-def _post_init(struct: Any) -> None:  # noqa: ANN401 - any struct of the user
+def _post_init(made: Any) -> None:  # noqa: ANN401 - any struct of the user
     """Call the real method, which may refer to its class, and so is set after that is made."""
-    struct.__post_init__()
+    made.__post_init__()

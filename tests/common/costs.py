@@ -30,10 +30,7 @@ def cpu_seconds():
 
 
 def adopt_orphans():
-    """On Linux, become the parent of processes that outlive theirs, so that their time counts.
-
-    A fork server is one, and it holds the time of all its workers.
-    """
+    """On Linux, become the parent of processes that outlive theirs, so that their time counts."""
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 

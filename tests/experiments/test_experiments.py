@@ -70,8 +70,6 @@ def is_worker(child: str, parent: bytes) -> bool:
     """
     try:
         line = Path(f"/proc/{child}/cmdline").read_bytes()
-        if b"forkserver" in line:  # the workers are its children
-            return bool(Path(f"/proc/{child}/task/{child}/children").read_bytes())
     except FileNotFoundError, ProcessLookupError:
         return False
     return line == parent or b"spawn_main" in line

@@ -176,7 +176,7 @@ print(*sweep({{"nodes": [3]}}, scenario=scenario, replications=2, jobs=2)["verdi
 
 
 @pytest.mark.quality
-@pytest.mark.parametrize("method", ["fork", "forkserver", "spawn"])
+@pytest.mark.parametrize("method", ["fork", "spawn"])
 def test_other_processes_get_the_same_neighbour(method):
     write("libs/cord.py", IS_SAFE["ok"])
     write("models/cord.py", IS_SAFE["violated"])

@@ -190,6 +190,9 @@ class Greets(Node):
 
 class Shares(Program):
     packages = ["helper"]
+
+    def main(self):
+        helper.answer()
 """
 
 

@@ -4,18 +4,24 @@ import json
 import multiprocessing
 import os
 from concurrent.futures import Executor, Future
+from functools import partial
 
 import pytest
 from fuzzing import BROKEN, shrink_nothing, summary
 from shell import ROOT, in_process
 
-from paxos_des import Scenario
+from paxos_des import Node, Scenario
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 from paxos_des.sweep.runner import sweep
 
 pytestmark = pytest.mark.spawn
+
+
+class FailsRarely(Node):
+    def on_start(self):
+        assert self.random.random() > 0.05
 
 
 @pytest.fixture
@@ -32,10 +38,11 @@ def test_guided_search_does_not_depend_on_processes_or_interruptions(monkeypatch
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
     monkeypatch.setattr("paxos_des.search.fuzzing.strategies.random_runs.ROUND_MAX", 15)
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.FIRST_ROUND", 3)
-    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.usable_cores", lambda: 3)
+    monkeypatch.setattr("os.process_cpu_count", lambda: 3)
     scenario, seeds = BROKEN.replace(drop=0.1), range(3, 55)
-    alone = fuzz(scenario, seeds, jobs=None, checks=["agreement"])
-    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.ALONE_S", 0)
+    alone = fuzz(scenario, seeds, jobs=1, checks=["agreement"])
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.SAMPLE_S", 0)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.WORTH_SHARING_S", {"fork": 0})
     fuzz(scenario, seeds[:22], folder=tmp_path, checks=["agreement"])
     others = [
         fuzz(scenario, seeds, checks=["agreement"], **keys)
@@ -80,13 +87,30 @@ def test_workers_join_at_once_unless_a_failure_may_end_the_search(monkeypatch, m
         tried.extend(seeds)
         return real(self, seeds)
 
-    monkeypatch.setattr("time.process_time", lambda: len(tried) * 0.04)
+    monkeypatch.setattr("time.process_time", lambda: len(tried) * 0.06)
     monkeypatch.setattr(Worker, "try_seeds", try_seeds)
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.FIRST_ROUND", 8)
-    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.usable_cores", lambda: 2)
+    monkeypatch.setattr("os.process_cpu_count", lambda: 2)
     report = fuzz(Scenario.named("duel"), range(24), jobs=None, max_failures=max_failures)
 
     assert (report.jobs, report.schedules) == (jobs, 24)
+
+
+@pytest.mark.usefixtures("forked_workers")
+def test_workers_end_before_the_only_wanted_failure_is_shrunk(monkeypatch):
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.ALONE_S", 0)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.WORTH_SHARING_S", {"fork": 0})
+    monkeypatch.setattr("os.process_cpu_count", lambda: 2)
+    scenario = Scenario(protocol=FailsRarely, requests=0, nodes=1)
+    search = partial(fuzz, scenario, strategy="random-delays", max_failures=1)
+    seeds, children = range(1000), []
+    report = search(
+        seeds, jobs=None, on_bug=lambda _: children.extend(multiprocessing.active_children())
+    )
+
+    assert (report.jobs, children) == (2, [])
+    assert summary(report) == summary(search(seeds))
 
 
 def test_a_search_for_one_failure_does_not_wait_for_a_whole_round():
@@ -117,13 +141,23 @@ def test_no_more_rounds_than_jobs_are_tried_at_a_time_while_this_process_has_one
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-def test_workers_join_a_long_sweep(monkeypatch):
-    monkeypatch.setattr("paxos_des.sweep.runner.usable_cores", lambda: 2)
-    monkeypatch.setattr("paxos_des.sweep.runner.ALONE_S", 0.001)
-    keys = {"replications": 1, "metrics": {"pid": lambda _: os.getpid()}}
-    alone, joined = (sweep({"drop": [0, 0.1, 0.2, 0.3]}, jobs=jobs, **keys) for jobs in (1, None))
+@pytest.mark.parametrize(
+    ("run_s", "replications", "shared_rows"), [(0.1, 4, 0), (10, 1, 2), (10, 4, 12)]
+)
+def test_workers_join_a_sweep_if_enough_work_is_left(monkeypatch, run_s, replications, shared_rows):
+    runs = []
+    monkeypatch.setattr("os.process_cpu_count", lambda: 2)
+    monkeypatch.setattr("time.process_time", lambda: len(runs) * run_s)
 
-    assert joined["pid"].iloc[-1] != os.getpid()
+    def pid(_):
+        runs.append(None)
+        return os.getpid()
+
+    keys = {"replications": replications, "metrics": {"pid": pid}, "diagnose": False}
+    vary = {"drop": [0, 0.1, 0.2]}
+    alone, joined = (sweep(vary, jobs=jobs, horizon="2s", **keys) for jobs in (1, None))
+
+    assert sum(joined["pid"] != os.getpid()) == shared_rows
     assert joined.drop(columns="pid").equals(alone.drop(columns="pid"))
 
 

@@ -163,7 +163,7 @@ def cluster():
 
 
 @pytest.mark.unbudgeted("fixed bug")
-@pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
+@pytest.mark.parametrize("method", ["fork", "spawn"])
 def test_the_start_method_does_not_matter(project, method):
     done = python(project, "script.py", method)
 

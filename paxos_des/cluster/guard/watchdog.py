@@ -9,6 +9,8 @@ import threading
 import time
 from collections.abc import Callable
 
+from paxos_des.support.start_method import OWN_THREAD
+
 Look = Callable[[float], bool]
 """Gets the CPU seconds of a thread. Returns whether to look again soon."""
 
@@ -48,7 +50,8 @@ class Watchdog:
         with self._lock:
             if self._thread is None and self._watched:
                 self._must_stop.clear()
-                self._thread = threading.Thread(target=self._run, name="watchdog", daemon=True)
+                name = f"{OWN_THREAD} watchdog"
+                self._thread = threading.Thread(target=self._run, name=name, daemon=True)
                 self._thread.start()
 
     def _stop(self) -> None:
