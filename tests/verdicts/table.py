@@ -52,4 +52,43 @@ MEMBERS = [
     broken("readmitted.py:NeverAdmitted", run="violated", **REPLACED),
 ]
 
-ROWS = [*MEMBERS, *REPLIES]
+STAYS_DOWN = 'faults=[{at="10ms", crash="node-0"}]'
+NO_DEADLINE = ("liveness_deadline=none",)
+PROGRESS = [
+    broken("waits.py:Forgets", run="unknown", fuzz="violated", seeds=range(20), in_ci=True),
+    correct("waits.py:Slow", run="ok", fuzz="ok", in_ci=True),
+    correct("waits.py:Slow", label="down", run="ok", keys=(*CALM, STAYS_DOWN), in_ci=True),
+    correct("waits.py:Blocks", run="unknown", in_ci=True),
+    correct("waits.py:Blocks", label="opted out", run="ok", keys=NO_DEADLINE, in_ci=True),
+    correct(
+        "waits.py:Hourly", run="unknown", fuzz="unknown", hypothesis="unknown", seeds=range(12)
+    ),
+    correct("waits.py:Hourly", label="opted out", run="ok", fuzz="ok", keys=NO_DEADLINE),
+    broken(
+        "float-majority",
+        label="a file",
+        scenario="five.toml",
+        fuzz="violated",
+        hypothesis="violated",
+        seeds=range(40),
+    ),
+    broken(
+        "float-majority",
+        label="no heartbeats",
+        scenario="five.toml",
+        fuzz="unknown",
+        hypothesis="unknown",
+        keys=("heartbeats=off",),
+        in_ci=True,
+    ),
+    correct(
+        "same_paxos.py:Same",
+        scenario="five.toml",
+        run="ok",
+        fuzz="ok",
+        hypothesis="ok",
+        seeds=range(12),
+    ),
+]
+
+ROWS = [*PROGRESS, *MEMBERS, *REPLIES]

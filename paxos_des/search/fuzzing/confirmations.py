@@ -4,6 +4,7 @@ A worker reports a stall as a violation, with its `Finding.stall`. It counts as 
 `patience` has confirmed it, or an earlier stall of the same check.
 """
 
+from collections import defaultdict
 from collections.abc import Callable
 
 import msgspec
@@ -11,11 +12,14 @@ import msgspec
 from paxos_des.errors import NotSimulatedError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.journal import Confirmation, Journal
-from paxos_des.search.fuzzing.patience import recovers
+from paxos_des.search.fuzzing.patience import recovery_of
 from paxos_des.search.fuzzing.worker import Chunk, Finding, LateSchedule
 from paxos_des.support.time_limit import raise_if_time_is_up
 
 _ENDED = "the stall is not confirmed: the search ended first"
+SLOW_STALLS_MAX = 3
+"""After this many stalls that only a slow timer ends, further ones of that check are not confirmed.
+Each takes seconds, and the verdict is already unknown."""
 
 
 class Stalls:
@@ -26,6 +30,7 @@ class Stalls:
         self.confirmed: set[str] = set()  # checks
         self._late: set[int] = set()  # seeds
         self._obstacles: dict[int, str] = {}  # by seed: why its confirmation could not finish
+        self._slow: defaultdict[str, list[str]] = defaultdict(list)  # the reasons, by check
 
     def is_stuck(self, stall: LateSchedule, check: str) -> bool:
         """Confirm a stall, unless one of its check has been confirmed. May raise TimeIsUp."""
@@ -44,10 +49,17 @@ class Stalls:
         return result.is_stuck
 
     def _confirm(self, stall: LateSchedule, check: str) -> Confirmation:
+        slow = self._slow[check]
+        if len(slow) >= SLOW_STALLS_MAX:
+            raise NotSimulatedError(slow[0])
         raise_if_time_is_up()
         self._tell(f"seed {stall.seed} may be stuck; confirming")
         scenario = Scenario.from_dict(stall.scenario, where="scenario")
-        result = Confirmation(stall.seed, is_stuck=not recovers(scenario, check, stall.seed))
+        recovery = recovery_of(scenario, check, stall.seed)
+        if recovery.slow_timers is not None:
+            slow.append(recovery.slow_timers)
+            raise NotSimulatedError(recovery.slow_timers)
+        result = Confirmation(stall.seed, recovery.is_stuck)
         if self._journal is not None:
             self._journal.add(result)
         if not result.is_stuck:

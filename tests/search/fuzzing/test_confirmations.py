@@ -8,7 +8,7 @@ import pytest
 from paxos_des import Node, NotSimulatedError, Scenario
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing import confirmations
-from paxos_des.search.fuzzing.patience import recovers
+from paxos_des.search.fuzzing.patience import Recovery, recovers
 from paxos_des.support import time_limit
 
 pytestmark = pytest.mark.usefixtures("stalls_confirmed", "no_fresh_process")
@@ -57,14 +57,19 @@ def counts(report):
 )
 def test_a_finished_confirmation_is_not_repeated(sleep_s, expected, tmp_path, monkeypatch):
     first = search(sleep_s, folder=tmp_path)
-    monkeypatch.setattr(confirmations, "recovers", lambda *_: pytest.fail("confirmed again"))
+    monkeypatch.setattr(confirmations, "recovery_of", lambda *_: pytest.fail("confirmed again"))
 
     assert counts(first) == counts(search(sleep_s, folder=tmp_path)) == expected
 
 
 def test_a_stall_is_announced_before_it_is_confirmed(monkeypatch):
     told, told_before = [], []
-    monkeypatch.setattr(confirmations, "recovers", lambda *_: told_before.extend(told))
+
+    def confirm(*_):
+        told_before.extend(told)
+        return Recovery(is_stuck=True)
+
+    monkeypatch.setattr(confirmations, "recovery_of", confirm)
 
     search(NEVER_S, tell=told.append)
 

@@ -318,13 +318,13 @@ class WaitsForAnHour(Numbers):
 
 
 @pytest.mark.usefixtures("stalls_confirmed")
-def test_a_stall_that_a_slow_timer_ends_is_only_late(monkeypatch):
+def test_a_stall_that_a_slow_timer_ends_is_unknown(monkeypatch):
     monkeypatch.setattr("paxos_des.search.fuzzing.patience.CONFIRMING_EVENTS", 1_000)
 
     report = fuzz(protocol=WaitsForAnHour, seeds=2, checks=["liveness"], **FIND)
 
-    assert (report.verdict, report.stuck) == ("ok", 0)
-    assert report.late > 0
+    assert (report.verdict, report.stuck, report.late) == ("unknown", 0, 0)
+    assert report.unconfirmed_stalls
 
 
 class Repairs(Node):
