@@ -185,7 +185,7 @@ def test_the_output_and_the_page_name_each_log(tmp_path):
     command = (
         "run",
         "--protocol",
-        f"{__file__}:Split",
+        f"node={__file__}:Split",
         "--set",
         "nemesis=none",
         "--set",

@@ -261,7 +261,7 @@ class Misspelt(Leader):
 @pytest.mark.parametrize(
     ("words", "answer"),
     [
-        (["--protocol", f"{__name__}:NeverAnswers", "--no-shrink"], "was not answered"),
+        (["--protocol", f"node={__name__}:NeverAnswers", "--no-shrink"], "was not answered"),
         (["--protocol", f"{__name__}:Misspelt"], "Not tested: Misspelt.on_learned."),
         (["--set", "liveness_deadline=none"], "Not tested: liveness."),
     ],

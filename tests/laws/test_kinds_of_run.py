@@ -125,7 +125,16 @@ def test_a_deadline_removes_no_kind_of_run(protocol):
 
 def test_a_search_makes_the_planned_kinds_and_names_each_key_that_removes_one():
     settings = ("--set", "drop=0", "--set", "nemesis.every=1s", "--set", "clients=2")
-    words = ("fuzz", "--protocol", f"{__file__}:Echo", "--seeds", "0:40", "--jobs", "1", "--json")
+    words = (
+        "fuzz",
+        "--protocol",
+        f"node={__file__}:Echo",
+        "--seeds",
+        "0:40",
+        "--jobs",
+        "1",
+        "--json",
+    )
 
     document = json.loads(in_process(*words, *settings)[1])
 
