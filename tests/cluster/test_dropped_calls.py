@@ -63,6 +63,8 @@ POLYMORPHIC = (
     "self.tidy = steps if late else self.tidy; self.tidy()",
     "late and setattr(self, 'tidy', steps); self.tidy()",
     "late and vars(self).update(tidy=self.receive); self.tidy()",
+    "late and setattr(self, 'ydit'[::-1], steps); self.tidy()",
+    "self.__dict__ |= {'tidy': steps} if late else {}; self.tidy()",
     "self.chosen()",
     "SimpleNamespace(step=steps if late else step).step()",
 )

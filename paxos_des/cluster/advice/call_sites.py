@@ -25,7 +25,7 @@ class CallSite(NamedTuple):
     name: str | None
     use: Use
     use_after_waiting: Use  # of the value of `await call()` or `yield from call()`
-    is_indirect: bool  # the callee may be a local variable, or a field of another object
+    is_indirect: bool  # the callee may be a local variable, or an attribute with a computed name
 
 
 class SourceFile:
@@ -49,7 +49,7 @@ class SourceFile:
             self._parents |= dict.fromkeys(ast.iter_child_nodes(parent), parent)
         self.variables: set[str] = set()
         self._locals: set[str] = set()
-        self._fields: set[str] = set()
+        self._sets_any_attribute = False
         for node in self._nodes:
             self._add_variable(node)
         self.sites: dict[tuple[int | None, int | None], CallSite] = {}
@@ -59,10 +59,8 @@ class SourceFile:
 
     def _add_variable(self, node: ast.AST) -> None:
         match node:
-            case ast.keyword(str(name)):
-                self._fields.add(name)
-            case ast.Name(name, ast.Store()) if getattr(self._parents[node], "value", node) is None:
-                self._fields.add(name)  # an annotation without a value
+            case ast.keyword(str(name)):  # it may set a field
+                self.variables.add(name)
             case ast.Name(name, ast.Store()) | ast.MatchAs(_, str(name)) | ast.arg(name):
                 is_local = isinstance(self._scope_of(node), _Function)
                 (self._locals if is_local else self.variables).add(name)
@@ -70,8 +68,8 @@ class SourceFile:
                 self.variables.add(name)
             case ast.Call(ast.Name("setattr"), [_, ast.Constant(str(name)), _]):
                 self.variables.add(name)
-            case ast.Call(ast.Attribute(attr="update"), keywords=keywords):  # of `vars(self)`
-                self.variables.update(filter(None, (one.arg for one in keywords)))
+            case ast.Call(ast.Name("setattr" | "vars")) | ast.Attribute(attr="__dict__"):
+                self._sets_any_attribute = True
             case ast.Global(names):
                 self.variables.update(names)
 
@@ -81,10 +79,8 @@ class SourceFile:
         uses = self._use_of(call), self._use_of(parent) if is_awaited else Use.PASSED_ON
         if min(uses) < Use.PASSED_ON:
             name = getattr(call.func, "attr", None) or getattr(call.func, "id", None)
-            if isinstance(call.func, ast.Attribute):
-                is_indirect = name in self._fields and ast.unparse(call.func.value) != "self"
-            else:
-                is_indirect = name in self._locals
+            is_attribute = isinstance(call.func, ast.Attribute)
+            is_indirect = self._sets_any_attribute if is_attribute else name in self._locals
             site = CallSite(call.lineno, ast.unparse(call), name, *uses, is_indirect)
             self.sites[call.end_lineno, call.end_col_offset] = site
 
