@@ -22,6 +22,8 @@ def current_header(
     generates its scenarios. The header keeps its `code`, so that its results are discarded.
     """
     found = without_rules(header, where)
+    if wanted.get("protocol") == f"node={found.get('protocol')}":  # up to 0.16, `nodes` said that
+        found["protocol"] = wanted["protocol"]
     if "default search" not in found:  # before version 10, the same command searched a preset
         if is_drawn:
             found = {key: found[key] for key in found if key in wanted} | {"name": wanted["name"]}

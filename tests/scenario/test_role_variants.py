@@ -177,6 +177,16 @@ def test_a_declaration_or_the_counts_settle_an_unclear_name(classes):
     assert classes_of(Scenario(protocol=name, nodes=2)) == "node=Boss"
 
 
+def test_a_failure_of_an_unclear_class_that_ran_alone_replays():
+    name = f"{write('Boss listens, Hand fails')}:Hand"
+
+    assert in_process("run", name, "--set", "nodes=2", "--save", "new.json")[0] == 1
+    saved = Path("new.json").read_text()
+    Path("old.json").write_text(saved.replace(f"node={name}", name))  # as 0.16 wrote it
+
+    assert [in_process("replay", file)[0] for file in ("new.json", "old.json")] == [1, 1]
+
+
 def test_a_neighbour_does_not_hide_that_two_classes_answer_each_other():
     with pytest.raises(ScenarioError):
         Scenario(protocol=f"{write('Boss pings, Hand pongs, Paxos decides')}:Boss")
