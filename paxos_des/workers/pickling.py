@@ -116,7 +116,9 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
 def _lazy_import(name: str) -> object:
     names: dict[str, object] = {}
-    exec(f"lazy import {name} as found", names)  # noqa: S102 - only a statement makes one
+    module, _, member = name.rpartition(".")
+    statement = f"lazy from {module} import {member}" if module else f"lazy import {name}"
+    exec(f"{statement} as found", names)  # noqa: S102 - only a statement makes one
     return names["found"]
 
 
