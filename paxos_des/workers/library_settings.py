@@ -44,7 +44,7 @@ def library_settings(packages: Collection[str], used_names: Collection[str]) -> 
     return settings
 
 
-def first_difference(here: Settings, there: Settings) -> str | None:
+def changed_setting(here: Settings, there: Settings) -> str | None:
     """Return a name with different values. A module that only one process has loaded is ignored."""
     return next((name for name in here if there.get(name, here[name]) != here[name]), None)
 

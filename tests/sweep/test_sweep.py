@@ -72,7 +72,7 @@ def test_finished_points_are_not_run_again(tmp_path: Path, monkeypatch: pytest.M
     """Not even by a sweep with other values, and not those whose file is damaged."""
     seeds: list[tuple[object, int]] = []
 
-    def counted(task: Task) -> list[dict[str, object]]:
+    def counted(task: Task, *_: object) -> list[dict[str, object]]:
         seeds.extend((task.cells["drop"], seed) for seed in task.seeds)
         return run_task(task)
 
