@@ -9,19 +9,21 @@ from inspect import iscoroutinefunction, isgeneratorfunction, unwrap
 from types import FunctionType
 
 from paxos_des.errors import InputError, refuse
+from paxos_des.node import Node
+from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.handlers import REPLACEABLE
 from paxos_des.node.values.classes import MAPPINGS
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import ReachableCode, names_used_by, uses_own_attribute
 
 
-def refuse_second_caller(kind: type, name: str) -> None:
+def refuse_second_caller(kind: type, name: str, caller: str = "run") -> None:
     if name == "run":
         problem = "the simulator starts it, but the node also calls it"
         advice = "rename it, and let the node start or call it"
     else:
-        problem = "the simulator calls it, but so does run"
-        advice = "rename it, so that only run calls it, or remove the call"
+        problem = f"the simulator calls it, but so does {caller}"
+        advice = f"rename it, so that only {caller} calls it, or remove the call"
     refuse(InputError(f"{kind.__name__}.{name}: {problem}: {advice}"))
 
 
@@ -41,6 +43,16 @@ def require_one_caller(kind: type, name: str) -> None:
         is_called &= code.may_use("receive") if is_message else not _begins_run(kind, name)
     if is_called:
         refuse_second_caller(kind, name)
+
+
+@code_cache(maxsize=256)
+def require_one_caller_in_role(kind: type[Node]) -> None:
+    """Refuse a Paxos role that takes requests elsewhere, and passes them to its `on_request`."""
+    hook = ReachableCode(getattr(kind, "_on_request", None), follows_classes=False)
+    dispatch = ReachableCode(kind.on_message, follows_classes=False)
+    is_dispatched = id(messages.Request) in dispatch.objects and dispatch.may_use("on_request")
+    if is_dispatched or hook.may_use("on_request"):
+        refuse_second_caller(kind, "on_request", caller="the role")
 
 
 @code_cache(maxsize=256)

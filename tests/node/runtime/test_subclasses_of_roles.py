@@ -3,7 +3,7 @@
 import pytest
 from schedulers import RandomScheduler
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.cluster.scheduled_run import run_scheduled
 from paxos_des.node import TimerLoop
 from paxos_des.node.runtime.timers import Timer
@@ -255,3 +255,17 @@ def test_a_live_cluster_with_a_long_timer_of_a_role_is_repeated():
     live = LiveCluster(DUEL.replace(protocol=Patient, horizon="21s"))
     live.advance(100_000)
     assert live.to_run().verdict == "ok"
+
+
+class PassesNumberOn(Leader):
+    def _on_request(self, command):
+        self.on_request(command.sequence)
+        super()._on_request(command)
+
+    def on_request(self, number):
+        assert isinstance(number, int)
+
+
+def test_a_leader_that_calls_its_own_on_request_is_refused():
+    with pytest.raises(InputError, match="on_request"):
+        simulate(DUEL.replace(protocol=PassesNumberOn))
