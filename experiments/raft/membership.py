@@ -24,7 +24,7 @@ def changes_and_adds(random: Random, _client: str, _number: int) -> tuple[Any, .
 class Membership(Raft):
     """Only members count for a majority. The other servers get the log, too."""
 
-    model = None  # type: ignore[assignment]
+    model = staticmethod(lambda state, _operation, _any_result: iter([state]))  # type: ignore[assignment]
     operations = changes_and_adds  # type: ignore[assignment]
     nodes_needed = "all"  # the members may be any of the servers
 

@@ -32,7 +32,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cli.options import STANDARD_OUTPUT, wrap_command
 from paxos_des.errors import printable
 from paxos_des.report.layout import wrap_line
-from paxos_des.support.diagnostics import current_reporter
+from paxos_des.support.diagnostics import current_reporter, map_prose
 from paxos_des.support.shell_words import is_windows
 
 EXIT_CODES: Mapping[Verdict, int] = {"ok": 0, "violated": 1, "unknown": 3}
@@ -113,7 +113,7 @@ def print_text(*paragraphs: str) -> None:
 
 def print_table(rows: Iterable[Row]) -> None:
     """Print rows whose columns are aligned; at a terminal, the last column is wrapped."""
-    cells = [[printable(cell) for cell in row] for row in rows]
+    cells = [[map_prose(printable, cell) for cell in row] for row in rows]
     if not cells:
         return
     table = Table(box=None, padding=(0, 2, 0, 0), pad_edge=False, show_header=False)

@@ -8,7 +8,7 @@ gets its verdict from `decide`.
 import sys
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from traceback import walk_stack
@@ -16,7 +16,7 @@ from typing import Any, Literal, NamedTuple, cast
 
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.names import did_you_mean, is_of_package
-from paxos_des.support.diagnostic_kinds import ANY, KINDS, QUIET_KINDS
+from paxos_des.support.diagnostic_kinds import ANY, EXAMPLE_MODEL, KINDS, QUIET_KINDS
 from paxos_des.support.nested_calls import call_variable, in_call, is_nested
 
 _Verdict = Literal["ok", "violated", "unknown", "not checked"]
@@ -34,6 +34,11 @@ class Diagnostic:
 
     def __str__(self) -> str:
         return f"{self.text} [{self.kind}]"
+
+
+def map_prose(change: Callable[[str], str], text: str) -> str:
+    """Change a message, except for the code that it offers."""
+    return EXAMPLE_MODEL.join(map(change, text.split(EXAMPLE_MODEL)))
 
 
 class Collector:

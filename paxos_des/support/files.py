@@ -27,7 +27,7 @@ from paxos_des.support.file_formats import BYTES_MAX, format_of
 from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
-FAILURE_VERSION = 8
+FAILURE_VERSION = 9
 """docs/reference/old-files.md says what each version adds."""
 
 _PATH_LENGTH_MAX = 80

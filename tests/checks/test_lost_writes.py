@@ -184,11 +184,16 @@ class CoalescesKeys(Coalesces):
     def operations(_random, client, number):
         return "put", client, number
 
+    @staticmethod
+    def model(state, operation):
+        return {**(state or {}), operation[1]: operation[2]}, None
+
 
 @pytest.mark.parametrize(
     ("protocol", "verdict"),
     [(Coalesces, "ok"), (CoalescesAppends, "unknown"), (CoalescesKeys, "violated")],
 )
+@pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
 def test_only_an_overlapping_put_of_the_same_key_hides_a_write(protocol, verdict):
     run = simulate(scenario(protocol, clients=3, requests=9, grace_period="2s"))
 
@@ -241,14 +246,6 @@ def test_every_reply_is_an_acknowledgement(usual, refusal):
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
-@pytest.mark.parametrize(("result", "verdict"), [("ok", "violated"), ("none", "ok")])
-def test_a_repetition_is_lost_if_the_protocol_logs_repetitions(result, verdict):
-    run = simulate(scenario(Increments, params={"usual": result, "skipped": result}))
-
-    assert run.verdicts["lost-write"] == verdict
-
-
-@pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
 @pytest.mark.parametrize("protocol", [Reader, SkipsRepeats, Postpones, WithoutLog])
 def test_a_request_may_bypass_the_log_or_wait_for_it(protocol):
     assert simulate(scenario(protocol, grace_period="2s")).lost_write is None
@@ -295,42 +292,93 @@ def test_a_sweep_counts_a_lost_write():
     assert "lost-write" in printed + errors
 
 
-class Saves(Server):
-    @staticmethod
-    def operations(_random, _client, number):
-        return "save", "x", number
+@pytest.mark.parametrize("record", ["digest", "trace"])
+def test_an_unchecked_reply_makes_the_check_unknown_even_in_a_saved_trace(record, tmp_path):
+    with pytest.warns(LostWriteWarning):
+        run = simulate(scenario(Increments), record=record)
+    run.trace.save(tmp_path / "trace.jsonl")
+
+    checked = json.loads(in_process("check", str(tmp_path / "trace.jsonl"), "--json")[1])
+
+    assert run.verdict == run.verdicts["lost-write"] == "unknown"
+    assert checked["verdict"] == checked["verdicts"]["lost-write"] == "unknown"
 
 
-def test_a_write_is_lost_whatever_its_name_and_its_acknowledgement_are():
-    assert simulate(scenario(Saves, params={"usual": "filed", "skipped": "filed"})).lost_write
+def test_a_waived_reply_leaves_the_check_ok():
+    run = simulate(scenario(Increments), ignore="unchecked-write")
+
+    assert run.verdict == run.verdicts["lost-write"] == "ok"
 
 
-def test_an_operation_that_may_be_a_write_is_reported_as_unchecked():
-    with pytest.warns(LostWriteWarning, match="not checked for 'increment'"):
-        assert simulate(scenario(Increments, grace_period="2s")).verdict == "unknown"
+@pytest.mark.usefixtures("no_fresh_process")
+def test_a_search_with_a_scheduler_reports_an_unchecked_reply():
+    with pytest.warns(LostWriteWarning):
+        assert fuzz(scenario(Increments), 2, strategy="pct").verdict == "unknown"
 
 
-@pytest.mark.sampled(every=2)
-@pytest.mark.parametrize("kind", [Server, Saves])
-def test_a_search_says_that_custom_operations_may_be_unchecked(kind):
-    options = "--protocol", scenario(kind).protocol, "--set", "nodes=1", "--seeds", "0:1"
+LOCAL_READS = """
+from paxos_des import Node
 
-    assert ("lost writes, of" in in_process("fuzz", *options)[1]) == (kind is Saves)
+class Store(Node):
+    cluster_sizes = (1,)
+    operations = [("put", "x", 1), ("put", "x", 2), ("get", "x")]
+
+    def on_request(self, request):
+        log = self.storage.log("log")
+        if request.operation[0] == "get":
+            return self.reply(request, log[-1].operation[2] if log else None)
+        if request not in log:
+            log.append(request)
+            self.learned(len(log) - 1, request)
+        self.reply(request, "ok")
+"""
 
 
-class Deletes(Server):
-    """Request 2 deletes a missing key, and the others create and delete keys in turn."""
+@pytest.mark.usefixtures("no_fresh_process", "restored_import_path")
+@pytest.mark.parametrize(
+    "command", ["run", "fuzz --seeds 3 --jobs 1", "sweep --vary clients=2 --quick --jobs 1"]
+)
+def test_pasting_the_model_of_the_message_gives_a_verdict(command, tmp_path):
+    name, *options = command.split()
+    before, after = tmp_path / f"{name}_before.py", tmp_path / f"{name}_after.py"
+    before.write_text(LOCAL_READS)
+    options += ["--set", "horizon=2s"] if name == "sweep" else []
 
-    @staticmethod
-    def operations(_random, _client, number):
-        return "put" if number in (0, 3) else "delete", "table", (0, 0, 9, 1, 1)[number]
+    code, printed, warned = in_process(name, "--protocol", str(before), *options)
+    lines = (printed + warned).splitlines()
+    [start] = [number for number, line in enumerate(lines) if line.startswith("    def ")]
+    after.write_text("\n".join([LOCAL_READS, *lines[start : start + 4]]))
+
+    assert (code, in_process("run", str(after))[0]) == (3, 0)
 
 
-@pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
-def test_a_conditional_write_that_skips_the_log_is_not_called_lost():
-    deletes = scenario(Deletes, requests=5, params={"skips": 2})
+class Counts(Server):
+    """Its result is data, so no two replies are equal."""
 
-    assert simulate(deletes).ok
+    operations = (("increment",),)
+    params = {**Server.params, "usual": "slot", "skipped": "slot"}  # noqa: RUF012
+
+
+SAVED = "client-0 #7 {} was acknowledged at 9 ms, but no node learned it"
+HINT = " (if the reply {} declines it, call self.refuse)"
+
+
+@pytest.mark.parametrize(
+    ("message", "skipped", "verdict"),
+    [
+        (SAVED.format("increment") + HINT.format(7), "slot", "violated"),
+        (SAVED.format("increment") + HINT.format("'queued'"), "queued", "violated"),
+        (SAVED.format("increment") + HINT.format(7), "busy", "ok"),
+        (SAVED.format("increment"), "slot", "violated"),  # as 0.15 wrote it
+        (SAVED.format("increment"), "busy", "ok"),
+        (SAVED.format("increments"), "slot", "ok"),
+        ("a write was lost", "slot", "violated"),  # as in a short token
+    ],
+)
+def test_an_old_failure_says_which_requests_are_writes(message, skipped, verdict):
+    old = scenario(Counts, params={"skipped": skipped}, saved_write=message)
+
+    assert simulate(old).verdict == verdict
 
 
 def test_an_explanation_has_no_steps_of_the_confirming_run():

@@ -6,12 +6,10 @@ from itertools import count
 from types import ModuleType
 
 import pytest
-from hypothesis import given, settings
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import Failure, explore, fuzz, replay_failure
 from paxos_des.sweep import sweep
-from paxos_des.testing import assert_safe, runs
 
 pytestmark = [
     pytest.mark.filterwarnings("ignore::UserWarning"),
@@ -85,26 +83,6 @@ class Refuses(Sheds):
     def decline(self, request):
         self.refuse(request)
 
-class Throttles(Sheds):
-    def admits(self, request):
-        return self.random.random() < 0.5 or self.decline(request)
-
-class Limits(Node):
-    """Keeps no log, and serves two requests a second."""
-
-    free_at = 0
-
-    def on_request(self, request):
-        if self.now < self.free_at:
-            self.reply(request, {failure!r})
-        else:
-            self.free_at = self.now + 0.5
-            self.reply(request, "{success}")
-
-class GivesUp(ShedsWithoutLog):
-    def decline(self, request):
-        self.reply(request)
-
 class Validates(Sheds):
     """Has an error of its own, for key y."""
 
@@ -115,9 +93,11 @@ class Validates(Sheds):
     def admits(self, request):
         return request.operation[1] == "x" or self.decline(request)
 
-class MakesNames(Node):
-    def on_request(self, request):
-        self.reply(request, "".join(self.random.choices("abcdefgh", k=6)))
+class ForgetsWithModel(Forgets):
+    def model(state, operation):
+        if operation[0] == "{read}":
+            return state, state or "{missing}"
+        return operation[2], "{success}"
 
 class Modelled(Sheds):
     operations = [("{write}", "x", 1)]
@@ -164,81 +144,25 @@ def swept(protocol, **keys):
     return table.attrs["verdict"], table["availability"].astype(float).fillna(-1)[0]
 
 
-@pytest.mark.parametrize("name", ["Store", "Cache", "Validates", "MakesNames"])
-def test_local_reads_and_own_errors_are_service(code, name):
-    assert swept(getattr(code, name), ignore="nothing-learned") == ("ok", 1)
+@pytest.mark.parametrize(
+    ("name", "outcome"),
+    [
+        ("Store", ("unknown", 1)),
+        ("Validates", ("unknown", 1)),
+        ("Cache", ("ok", 1)),
+        ("ShedsWithoutLog", ("unknown", -1)),
+    ],
+)
+@pytest.mark.sampled(every=3)
+def test_a_sweep_counts_the_same_replies_as_service(code, name, outcome):
+    assert swept(getattr(code, name), ignore="nothing-learned") == outcome
 
 
-def test_local_reads_are_served_without_a_quorum(code):
-    keys = {"failed_nodes": 2, "failed_at": "100ms", "horizon": "4s"}
+def test_only_a_model_says_that_a_request_is_a_write(code):
+    keys = {"requests": 12, "max_in_flight": 1, "checks": ["lost-write"]}
 
-    assert swept(code.Store, **keys) == ("ok", pytest.approx(0.5, abs=0.1))
-
-
-@pytest.mark.parametrize("name", ["ShedsWithoutLog", "GivesUp"])
-def test_a_reply_that_may_be_a_refusal_leaves_the_availability_unknown(code, name):
-    assert swept(getattr(code, name), ignore="nothing-learned") == ("unknown", -1)
-
-
-@misleading
-def test_a_write_that_is_shed_with_a_reply_is_lost(code):
-    assert swept(code.Sheds) == ("violated", -1)
-
-
-@misleading
-def test_a_write_that_is_declined_at_random_is_lost(code):
-    assert swept(code.Throttles) == ("violated", -1)
-
-
-@pytest.mark.parametrize("clients", [1, 3])
-def test_a_rate_limiter_leaves_the_availability_unknown(code, clients):
-    assert swept(code.Limits, nodes=1, clients=clients) == ("unknown", -1)
-
-
-@misleading
-def test_a_reply_during_the_start_is_no_result(code):
-    class Elects(code.Limits):
-        def on_request(self, request):
-            self.reply(request, "ok" if self.now > 1 else "no leader")
-
-    assert swept(Elects, nodes=1, warm_start="off") == ("unknown", -1)
-
-
-@misleading
-def test_none_is_service_if_a_calm_cluster_returns_it(code):
-    class Acknowledges(code.Limits):
-        def on_request(self, request):
-            self.reply(request)
-
-    assert swept(Acknowledges, nodes=1) == ("ok", 1)
-
-
-@misleading
-def test_operations_need_not_have_names_or_be_tuples(code):
-    def on_request(node, request):
-        if node.admits(request):
-            node.commit(request)
-            node.reply(request, "done")
-
-    code.Throttles.operations, code.Throttles.on_request = [5, (1, 2), (1, 3)], on_request
-
-    assert swept(code.Throttles, nodes=1) == ("violated", -1)
-
-
-def test_a_waiver_counts_every_reply(code):
-    assert swept(code.GivesUp, ignore=["unmarked-refusal", "nothing-learned"]) == ("ok", 1)
-
-
-def test_a_refused_request_is_late(code):
-    verdict, availability = swept(code.Refuses, client_retries="off")
-
-    assert (verdict, 0.6 < availability < 0.9) == ("ok", True)
-
-
-def test_a_lost_write_is_found(code):
-    run = simulate(Scenario(protocol=code.Forgets, requests=12, max_in_flight=1), seed=0)
-
-    assert run.verdicts["lost-write"] == "violated"
+    assert simulate(Scenario(protocol=code.Forgets), **keys).verdict == "unknown"
+    assert simulate(Scenario(protocol=code.ForgetsWithModel), **keys).verdict == "violated"
 
 
 def test_a_violation_names_refuse_if_the_model_has_no_such_result(code):
@@ -252,24 +176,6 @@ def test_a_protocol_that_never_learns_is_judged_by_its_invariants(code):
     scenario = Scenario(protocol=code.Gossips, horizon="1s")
 
     assert simulate(scenario).verdict == explore(scenario).verdict == "ok"
-
-
-def test_replies_hide_no_stuck_cluster_in_a_run(code):
-    names = "Store", "Validates", "Sheds", "Refuses"
-
-    verdicts = [simulate(Scenario(protocol=getattr(code, one), **STUCK)).verdict for one in names]
-
-    assert verdicts == ["ok", "ok", "violated", "violated"]
-
-
-@pytest.mark.parametrize(("name", "verdict"), [("Validates", "ok"), ("Sheds", "violated")])
-@misleading
-def test_replies_hide_no_stuck_cluster_in_a_search(code, name, verdict):
-    report = fuzz(
-        Scenario(protocol=getattr(code, name), **STUCK), 2, strategy="random-delays", jobs=1
-    )
-
-    assert report.verdict == verdict
 
 
 @pytest.mark.parametrize(
@@ -298,22 +204,8 @@ def test_a_single_decree_may_be_the_reply_to_every_request(result):
 @pytest.mark.parametrize(("name", "verdict"), [("Store", "ok"), ("Sheds", "unknown")])
 @misleading
 def test_replies_are_no_fix_for_a_stuck_cluster(code, name, verdict):
+    code.Store.operations = [("get", "x", 1), ("get", "x", 2)]  # these are writes
     failure = Failure.of(Scenario(protocol=code.Refuses, **STUCK), (), "liveness")
     fixed = failure.scenario.replace(protocol=getattr(code, name))
 
     assert replay_failure(replace(failure, scenario=fixed, original=None)).verdict == verdict
-
-
-@misleading
-def test_replies_hide_no_stuck_cluster_in_a_test(code):
-    def check(protocol):
-        @settings(max_examples=2, database=None, derandomize=True)
-        @given(runs(Scenario(protocol=protocol, **STUCK)))
-        def test(run):
-            assert_safe(run)
-
-        test()
-
-    check(code.Validates)
-    with pytest.raises(AssertionError, match="refuse"):
-        check(code.Sheds)

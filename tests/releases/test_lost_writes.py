@@ -12,7 +12,7 @@ import pytest
 from shell import in_process
 from stored_projects import in_projects
 
-from paxos_des.search import replay_failure
+from paxos_des.search import Failure, replay_failure
 from paxos_des.search.fixes import verdict
 
 pytestmark = [
@@ -34,6 +34,20 @@ def test_a_trace_with_a_lost_write_is_still_violated():
 
 def test_a_trace_that_ends_before_its_writes_are_logged_is_still_ok():
     assert verdict_of_trace("kept.jsonl") == "ok"
+
+
+@pytest.mark.parametrize("flush", ["0.05", "0.2"])
+def test_a_lost_write_is_still_violated_even_with_another_timer(flush):
+    file = Path("batches.py")
+    file.write_text(file.read_text(encoding="utf-8").replace("0.05", flush), encoding="utf-8")
+
+    assert replay_failure("failure.json").verdict == "violated"
+
+
+def test_a_lost_write_is_still_violated_after_it_is_saved_again():
+    Failure.load("failure.json").save("again.json")
+
+    assert replay_failure("again.json").verdict == "violated"
 
 
 def test_a_lost_write_passes_after_its_fix(monkeypatch):

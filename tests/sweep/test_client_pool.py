@@ -39,6 +39,9 @@ class Sessions(Node):
 
 
 class Forgets(Sessions):
+    def model(count, _operation):  # noqa: N805 - not a method
+        return (count or 0) + 1, "ok"
+
     def execute(self, request):
         if request.client != "client-3":
             super().execute(request)

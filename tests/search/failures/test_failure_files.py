@@ -165,7 +165,7 @@ KEY = ("schedule", 2, "key")
 REFUSED: tuple[tuple[str, Edit], ...] = (
     ("format: expected 'paxos-des-failure', got 'paxos-des-other'",
      put("format", value="paxos-des-other")),
-    ("version: expected 1 to 8, got 9 (written by a later version", put("version", value=9)),
+    ("version: expected 1 to 9, got 10 (written by a later version", put("version", value=10)),
     ("version: expected 1 to 8, got 0", put("version", value=0)),
     ("version: expected 1 to 8, got True", put("version", value=True)),
     *((f"missing required field {key}", without(key))
