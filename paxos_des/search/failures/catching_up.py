@@ -31,7 +31,7 @@ GROWTH_MIN = 64
 """Two bursts may differ by this many actions just because other timeouts have expired."""
 
 
-class CatchUp(NamedTuple):
+class MissedTicks(NamedTuple):
     """A pause after which the nodes make up for the ticks that they have missed."""
 
     pause: Fault
@@ -66,7 +66,7 @@ def catch_up_behind(
     *,
     seed: int | None = None,
     schedule: tuple[Choice, ...] | None = None,
-) -> CatchUp | None:
+) -> MissedTicks | None:
     """Return which of these pauses has caused the violation of a run, if one has."""
     if violation is None or not is_flood(violation):
         return None
@@ -81,7 +81,7 @@ def catch_up_behind(
     return _measure(pause, burst_after)
 
 
-def _measure(pause: Fault, burst_after: Callable[[int], _Burst]) -> CatchUp | None:
+def _measure(pause: Fault, burst_after: Callable[[int], _Burst]) -> MissedTicks | None:
     """Shorten a pause until the nodes bear it, and then once more, to see the burst shrink."""
     longer = burst_after(pause.length_us)
     events, length_us = longer.events, pause.length_us // DIVISOR
@@ -94,7 +94,7 @@ def _measure(pause: Fault, burst_after: Callable[[int], _Burst]) -> CatchUp | No
     if growth < max(GROWTH_MIN, longer.actions // (2 * DIVISOR)):
         return None
     actions = burst.actions * pause.length_us // length_us
-    return CatchUp(pause, length_us, actions, events + burst.events + shorter.events)
+    return MissedTicks(pause, length_us, actions, events + burst.events + shorter.events)
 
 
 def _burst(
