@@ -59,6 +59,7 @@ from paxos_des.search.fixes import verdict
 settings.register_profile("few", settings.get_profile("default"), max_examples=4)
 settings.load_profile("few")
 verdict.SIMILAR_EVENTS //= 10
+verdict.SEARCH_SHARE = 0.5
 Leader.__init__ = None
 """
 

@@ -18,7 +18,10 @@ _EARLY_RETRIES = {"early_retries": "on", "request_timeout": "2s", "client_retrie
 
 
 def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any]:
-    """Return a failure in today's form. Before version 6, it may have a `core`, which is unused."""
+    """Return a failure in today's form. Before version 6, it may have a `core`, which is unused.
+
+    The notes that version 9 added to `found` cannot be reconstructed, so their readers do without.
+    """
     if is_old_scenario(document["scenario"]):
         document = translate_failure(document, where)
     if document.get("version") == _VERSION_OF_0_14:

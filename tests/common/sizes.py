@@ -14,6 +14,7 @@ def sized(*, ci, full):
 FEW_SIMILAR_RUNS = f"""
 from paxos_des.search.fixes import verdict
 verdict.SIMILAR_EVENTS //= {sized(ci=10, full=1)}
+verdict.SEARCH_SHARE = {sized(ci=0.5, full="verdict.SEARCH_SHARE")}
 """
 """Code that does in another process what the fixture `few_similar_runs` does."""
 QUICK_MAIN = f"{FEW_SIMILAR_RUNS}from paxos_des.__main__ import main\nraise SystemExit(main())"

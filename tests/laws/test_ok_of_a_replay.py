@@ -22,7 +22,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import scenario_words
 from paxos_des.search.failures.similar_runs import as_searched
 from paxos_des.search.failures.tokens import token_of
-from paxos_des.search.fixes import verdict
+from paxos_des.search.fixes import shared_searches, verdict
 from paxos_des.search.fuzzing.strategies import random_delays
 from paxos_des.testing.failures import assert_fixed
 
@@ -203,4 +203,5 @@ def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(monkeypat
     assert verdict.replay_failure(fixed).verdict == "ok"
     for broken in range(1, len(finished) + 1):
         finished.clear()
+        shared_searches.SHARED.clear()
         assert verdict.replay_failure(fixed).verdict == "unknown", broken

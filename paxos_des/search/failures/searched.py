@@ -1,7 +1,8 @@
 """The scenario that was searched, as far as the notes in a failure's `found` record it."""
 
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import FailureError, ScenarioError
 from paxos_des.scenario.scenario import Scenario
@@ -16,7 +17,28 @@ BEFORE_SHRINKING = "before shrinking"
 """In `found`, the old values of the keys that shrinking has changed. A token has it in place of
 `original`."""
 DEFAULT_SEARCH = "default search"
-"""In `found`, if the search had no scenario: the names of the keys that the user has set."""
+"""In `found`, after the default search of `fuzz`: the names of the keys that the user has set."""
+GIVEN_KEYS = "given keys"
+"""In `found`, the same after another search of `fuzz`, or a test that has scaled its times."""
+TIME_SCALE = "time scale"
+"""In `found`, the two factors by which such a test has scaled them."""
+_SCALE_LIMIT = 1e6
+
+
+def note_on_scale(scenario: Scenario, found: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what `found` needs for a replay to scale the times of a test's scenario again."""
+    if scenario._applied_scale is None or DEFAULT_SEARCH in found:
+        return {}
+    given = found.get(GIVEN_KEYS, sorted(scenario.given_keys - {"name", "protocol"}))
+    return {GIVEN_KEYS: given, TIME_SCALE: list(scenario._applied_scale)}
+
+
+def noted_scale(failure: "Failure") -> tuple[float, float] | None:
+    match failure.found.get(TIME_SCALE):
+        case [int() | float() as faults, int() | float() as network]:
+            if all(1 / _SCALE_LIMIT < factor < _SCALE_LIMIT for factor in (faults, network)):
+                return faults, network
+    return None
 
 
 def scenario_as_found(failure: "Failure") -> Scenario:

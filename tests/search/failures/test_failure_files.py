@@ -166,8 +166,8 @@ REFUSED: tuple[tuple[str, Edit], ...] = (
     ("format: expected 'paxos-des-failure', got 'paxos-des-other'",
      put("format", value="paxos-des-other")),
     ("version: expected 1 to 9, got 10 (written by a later version", put("version", value=10)),
-    ("version: expected 1 to 8, got 0", put("version", value=0)),
-    ("version: expected 1 to 8, got True", put("version", value=True)),
+    ("version: expected 1 to 9, got 0", put("version", value=0)),
+    ("version: expected 1 to 9, got True", put("version", value=True)),
     *((f"missing required field {key}", without(key))
       for key in ("scenario", "protocol", "violation", "schedule", "digest")),
     ("did you mean 'accept-below-promise'?", unregistered),

@@ -44,7 +44,7 @@ def test_a_bug_is_reported_once_and_counted(monkeypatch: pytest.MonkeyPatch) -> 
     (bug,) = report.bugs
     assert (bug.failure.check, bug.report.seed, bug.count) == ("agreement", 20, 2)
     assert bug.report.before > len(bug.failure.schedule)
-    assert bug.failure.found == {"seed": 20, "strategy": NAME, "made with": ANY}
+    assert bug.failure.found == {"seed": 20, "strategy": NAME, "given keys": ANY, "made with": ANY}
     assert bug.failure.replay().first_violation is not None
 
 

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 
 from paxos_des import Node, Scenario, ScenarioError
 from paxos_des.search import Failure, fuzz
-from paxos_des.search.fixes.search_again import searched_scenario
+from paxos_des.search.fixes.original_search import searched_scenario
 from paxos_des.search.fuzzing.default_search import default_strategy
 from paxos_des.testing import runs, scenarios
 
