@@ -237,17 +237,30 @@ class DropsSecondWrite(Echo):
             self.learned(request.number, request)
 
 
-def test_a_lost_write_fails_a_state_machine(monkeypatch):
+class DropsWithModel(DropsSecondWrite):
+    @staticmethod
+    def model(state, operation):
+        return {**(state or {}), operation[1]: operation[2]}, None
+
+
+@pytest.mark.parametrize(
+    ("protocol", "error", "name"),
+    [
+        (DropsWithModel, SafetyViolation, "lost-write"),
+        (DropsSecondWrite, NotSimulatedError, "unchecked-write"),
+    ],
+)
+def test_a_lost_write_fails_a_state_machine(protocol, error, name, monkeypatch):
     monkeypatch.setattr(SafetyViolation, "details", "")
 
     class Machine(ClusterMachine):
-        scenario = Scenario(protocol=DropsSecondWrite, requests=4, max_in_flight=1, delay="1ms")
+        scenario = Scenario(protocol=protocol, requests=4, max_in_flight=1, delay="1ms")
 
     machine = Machine()
     machine.start({})
     machine.advance(10_000)
 
-    with pytest.raises(SafetyViolation, match="lost-write"):
+    with pytest.raises(error, match=name):
         machine.teardown()
 
 
