@@ -44,7 +44,7 @@ class Quiet(Node):
         pass
 
 
-TELLERS = Scenario(protocol=Teller, requests=3, horizon="10s")
+TELLERS = Scenario(protocol={"node": Teller}, requests=3, horizon="10s")
 GROUPS = TELLERS.replace(protocol={"front": Teller, "back": Quiet})
 
 
@@ -120,7 +120,7 @@ def test_messages_of_the_same_name_are_counted_apart():
             self.send(self.peers, Reply())
             self.reply(request)
 
-    found = simulate(TELLERS.replace(protocol=Replier)).stats.messages
+    found = simulate(TELLERS.replace(protocol={"node": Replier})).stats.messages
 
     assert found == {"Request": 3, "Reply": 6, "Reply (client)": 3}
 

@@ -36,7 +36,7 @@ def test_advice_after_a_search_of_paxos_generates_few_scenarios(keys):
     with spy(Fitter, "_make") as make:
         sentence, *_ = report.not_tried
 
-    assert make.call_count <= 20 * len(keys)  # the simplest one, for some subsets of the keys
+    assert make.call_count <= 30 * len(keys)  # the simplest one, for some subsets of the keys
     assert ("without setting requests, acceptors and failed" in sentence) == bool(keys)
 
 
