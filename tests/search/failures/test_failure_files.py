@@ -73,7 +73,7 @@ def test_a_file_reads_as_the_interface_says(file: Path) -> None:
         "format", "version", "scenario", "protocol", "violation", "schedule", "digest", "found",
         "order", "checksum",
     ]  # fmt: skip
-    assert (found["format"], found["version"]) == ("paxos-des-failure", 8)
+    assert (found["format"], found["version"]) == ("paxos-des-failure", 9)
     assert (found["protocol"], found["violation"]["check"]) == ("accept-below-promise", "agreement")
     assert list(found["schedule"][4]) == ["key", "answer", "number", "says"]
     assert found["schedule"][4]["says"] == (
