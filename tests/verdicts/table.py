@@ -129,7 +129,7 @@ SERVICE = [
     broken("primary.py:Busy", keys=OUTAGE, sweep="unknown", availability=NO_NUMBER),
     broken("primary.py:GivesUpWithOk", keys=OUTAGE, sweep="violated"),
     broken("primary.py:GivesUpWithOk", label="never learns", keys=BACKUPS_DOWN, sweep="unknown",
-           ignore=("nothing-learned",), in_ci=True),
+           ignore=("nothing-learned",), availability=NO_NUMBER, in_ci=True),
     correct("primary.py:Accounts", keys=(*OUTAGE, "max_in_flight=all"), sweep="ok"),
     correct("lock.py", run="ok", fuzz="ok", sweep="ok"),
 ]
