@@ -9,7 +9,7 @@ from paxos_des.node.values.requests import describe_request, request_in_data
 from paxos_des.node.values.shared_parts import is_compact
 
 
-def describe_value(value: object) -> str:
+def describe_value(value: object) -> str:  # noqa: C901 - one case for each kind
     """Return a recorded value as Python shows the original, `Commit(transaction=1)`, but each
     request in it as `client-0 #2 put x 1`.
     """
@@ -26,6 +26,8 @@ def describe_value(value: object) -> str:
             text = "…"
         case {"$type": "set", "items": list(items)} if items:
             text = f"{{{', '.join(map(describe_value, items))}}}"
+        case {"$type": "sentinel", "member": str(member), "of": _}:
+            text = member
         case {"$type": str(name), **fields}:
             parts = (f"{field}={describe_value(part)}" for field, part in fields.items())
             text = f"{name}({', '.join(parts).removeprefix(f'{CONTENT}=')})"
