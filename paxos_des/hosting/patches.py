@@ -14,6 +14,7 @@ C_FUNCTION: Any = vars(ctypes)["_CFuncPtr"]
 """Its `__call__` reaches a function of C also in a node: see `real_objects`."""
 _TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 _IMMUTABLE = 1 << 8  # a flag of classes that are written in C
+_FLAGS_OFFSET = object.__basicsize__ + 19 * ctypes.sizeof(ctypes.c_void_p)  # of `tp_flags`
 ABSENT = sentinel("ABSENT")
 _UNDO = ExitStack()
 
@@ -38,12 +39,25 @@ def undo_patches() -> None:
 def set_members(owner: Any, members: Mapping[Any, object]) -> None:
     if not isinstance(owner, type):
         _set_items(owner if type(owner) is dict else vars(owner), members)
+    elif owner.__flags__ & _IMMUTABLE and "__init__" in members:
+        _set_slots(owner, members)
     elif owner.__flags__ & _IMMUTABLE:
         _set_items(gc.get_referents(vars(owner))[0], members)
         C_FUNCTION.__call__(_TYPE_MODIFIED, owner)  # Python caches the attributes of classes
     else:
         for name, value in members.items():
             delattr(owner, name) if value is ABSENT else setattr(owner, name, value)
+
+
+def _set_slots(owner: type, members: Mapping[Any, object]) -> None:
+    """Make a compiled class mutable for a moment. Only `setattr` changes what a call of it runs."""
+    flags = ctypes.c_ulong.from_address(id(owner) + _FLAGS_OFFSET)
+    assert flags.value == owner.__flags__, "this Python lays out its classes differently"
+    flags.value &= ~_IMMUTABLE
+    try:
+        set_members(owner, members)
+    finally:
+        flags.value |= _IMMUTABLE
 
 
 def _set_items(names: dict[Any, Any], members: Mapping[Any, object]) -> None:

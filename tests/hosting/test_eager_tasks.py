@@ -21,6 +21,14 @@ def by_class(coroutine):
     return asyncio.Task(coroutine, loop=asyncio.get_running_loop(), eager_start=True)
 
 
+class OwnTask(asyncio.Task):
+    pass
+
+
+def by_subclass(coroutine):
+    return OwnTask(coroutine, loop=asyncio.get_running_loop(), eager_start=True)
+
+
 async def fail():
     raise KeyError
 
@@ -29,10 +37,12 @@ def run_of(main, **keys):
     return simulate(scenario_of(type("Host", (Program,), {"packages": (), "main": main}), **keys))
 
 
-@pytest.mark.parametrize("start", [by_option, by_factory])
-def test_an_exception_before_the_first_await_is_a_violation(start):
+@pytest.mark.parametrize("start", [by_option, by_factory, by_class, by_subclass])
+@pytest.mark.parametrize("is_kept", [False, True])
+def test_an_exception_before_the_first_await_is_a_violation(start, is_kept):
     async def main(node):
-        node.task = start(fail())
+        task = start(fail())
+        node.task = task if is_kept else None
 
     assert run_of(main).verdicts["no-exceptions"] == "violated"
 

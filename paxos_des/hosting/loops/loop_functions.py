@@ -20,6 +20,7 @@ from paxos_des.hosting.threads.thread_functions import get_ident
 from paxos_des.hosting.threads.threads import Threads
 
 _POLICY = vars(asyncio.events)["_BaseDefaultEventLoopPolicy"]
+_NEW_TASK = asyncio.Task.__init__
 _LOOPS: list[Any] = [
     kind for name in ("Selector", "Proactor") if (kind := vars(asyncio).get(f"{name}EventLoop"))
 ]
@@ -45,6 +46,13 @@ def _new_loop(loop: Any, *_: Any, **__: Any) -> None:
     if kind not in _LOOPS:
         gap("its own class of event loop")
     NodeLoop.__init__(loop)
+
+
+def _new_task(task: Any, /, *arguments: Any, **options: Any) -> None:
+    """Note a task that may have ended in its eager start, so that its loop has not seen it."""
+    _NEW_TASK(task, *arguments, **options)
+    if options.get("eager_start") and isinstance(loop := task.get_loop(), NodeLoop):
+        loop._note_task(task)
 
 
 class _CurrentLoop:
@@ -103,6 +111,7 @@ def _work_item(*arguments: Any) -> Any:
 
 LOOP_METHODS: dict[type, dict[str, Any]] = {
     **{kind: {"__init__": in_node(kind.__init__, _new_loop)} for kind in _LOOPS},
+    asyncio.Task: {"__init__": _new_task},
     _POLICY: {"_local": _LOCAL},
 }
 """What replaces the members of classes while a run lasts."""
