@@ -9,6 +9,7 @@ call of it, under any name, makes a `StableSet`.
 import ast
 import builtins
 import re
+from copy import deepcopy
 from functools import cache
 from types import FrameType, FunctionType, GenericAlias
 from typing import Any
@@ -89,6 +90,7 @@ HELPERS = {
     **assignments.HELPERS,
     "__finalizer__": _finalizer,
     "__real_set__": set,
+    "__same_set__": set,
     "__stable_set__": StableSet,
     "__to_call__": _to_call,
     "__to_compare__": _to_compare,
@@ -140,6 +142,25 @@ def _annotations_as_text(nodes: list[ast.AST]) -> list[ast.AST]:
     return list(filter(None, parts))
 
 
+def _deferred(nodes: list[ast.AST]) -> list[ast.expr]:
+    """Return the annotations and the like that rewriting may change."""
+    keys = ("annotation", "returns", "bound", "default_value")
+    holders = (ast.arg, ast.AnnAssign, ast.FunctionDef, ast.AsyncFunctionDef, ast.type_param)
+    parts = [getattr(one, key, None) for one in nodes if isinstance(one, holders) for key in keys]
+    parts += [one.value for one in nodes if isinstance(one, ast.TypeAlias)]
+    return [
+        part.value if isinstance(part, ast.Starred) else part
+        for part in filter(None, parts)
+        if any(isinstance(one, ast.Set | ast.SetComp | ast.Call) for one in ast.walk(part))
+    ]
+
+
+def _with_text(value: ast.expr, original: ast.expr) -> ast.expr:
+    """For `Format.STRING`, Python evaluates an annotation with a separate dummy for each name."""
+    is_real = ast.Compare(_name("__real_set__"), [ast.Is()], [_name("__same_set__")])
+    return ast.copy_location(ast.IfExp(is_real, value, original), original)
+
+
 class _Rewriter(ast.NodeTransformer):
     """Also lets `__del__` run only while its own node runs, and gives `id` its `StableIds`."""
 
@@ -147,10 +168,13 @@ class _Rewriter(ast.NodeTransformer):
         self._has_threads = has_threads
         self._stores_set = _stores_set(nodes)
         self._texts = set(map(id, _annotations_as_text(nodes)))
+        self._originals = {} if self._texts else {one: deepcopy(one) for one in _deferred(nodes)}
 
     def visit(self, node: ast.AST) -> Any:
         if id(node) in self._texts or isinstance(node, ast.pattern):
             return node
+        if isinstance(node, ast.expr) and node in self._originals:
+            return _with_text(super().visit(node), self._originals[node])
         return super().visit(node)
 
     def visit_Name(self, node: ast.Name) -> ast.AST:

@@ -29,6 +29,7 @@ from paxos_des.hosting.network.sockets import (
     SocketTable,
 )
 from paxos_des.hosting.threads.threads import Threads
+from paxos_des.hosting.timeouts import plain_number
 
 _RealSocket = socket.socket
 _real_create_server = socket.create_server
@@ -311,7 +312,7 @@ class Socket(_RealSocket, ABC):
         return self.__it.timeout != 0
 
     def settimeout(self, value: float | None) -> None:
-        if value is not None and not value >= 0:
+        if (value := plain_number(value)) is not None and not value >= 0:
             message = "Timeout value out of range"
             refuse(ValueError(message))
         self.__it.timeout = None if value is None else float(value)

@@ -145,12 +145,14 @@ def _temporary_names() -> Iterator[str]:
         yield _random_bytes(8).hex()
 
 
+def _gap_of_os(name: str) -> Any:
+    return gap_function("os.reload_environ" if name == "_create_environ" else f"os.{name}")
+
+
 def _os_functions() -> dict[str, Any]:
     """Return those that are simulated, or refused."""
     return {
-        name: _of_system(f"files.{name}")
-        if name in vars(FileSystem)
-        else gap_function(f"os.{name}")
+        name: _of_system(f"files.{name}") if name in vars(FileSystem) else _gap_of_os(name)
         for name in (*unknown_functions(os.name), *_NOT_ON_WINDOWS)
     } | {"scandir": FolderScan, "listxattr": _constant(())}
 
@@ -199,7 +201,7 @@ def _merged(*tables: Table) -> Table:
 def _in_imports() -> Table:
     """Return what replaces functions while a node imports a shared module."""
     refused = {
-        name: gap_function(f"os.{name}")
+        name: _gap_of_os(name)
         for name in unknown_functions(os.name)
         if not FOR_IMPORTS.fullmatch(name)
     }

@@ -32,6 +32,7 @@ from paxos_des.hosting.gaps import Abandoned, gap
 from paxos_des.hosting.isolation.node_logging import note_logged
 from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.hosting.life import NodeLife
+from paxos_des.hosting.timeouts import plain_number
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.sim.events import STALL, NemesisEvent
 from paxos_des.support.unwinding import Unwinding
@@ -357,7 +358,7 @@ class Threads:
 
     def deadline_us(self, timeout: float | None) -> int | None:
         """Return when a timeout is over. Like a real one, it is a little late."""
-        if timeout is None or timeout > _FOREVER_S:
+        if (timeout := plain_number(timeout)) is None or timeout > _FOREVER_S:
             return None
         return self._clock.steady_us + (ceil(timeout * 1e6) + 1 if timeout > 0 else 0)
 
@@ -442,7 +443,7 @@ class Threads:
                 asyncio._enter_task(loop, task)
 
     def sleep(self, seconds: float) -> None:
-        if not seconds >= 0:
+        if not (seconds := plain_number(seconds)) >= 0:
             message = "sleep length must be non-negative"
             refuse(ValueError(message))
         if not seconds:
