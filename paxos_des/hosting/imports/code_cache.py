@@ -20,6 +20,8 @@ from paxos_des.hosting.threads import stalls, threads
 
 Compiled = tuple[bytes, tuple[str, ...]]
 """The marshalled code of a file, and the lines at which its threads may stall."""
+LAZY_MARK = "__lazy_modules__"
+"""It is among the `co_names` of a module with lazy imports, however the module declares them."""
 _HASH_BYTES = sha256().digest_size
 _MAKERS: tuple[Any, ...] = assignments, rewriting, stalls, threads, sys.modules[__name__]
 _VERSION = sha256(b"".join(one.__loader__.get_data(one.__file__) for one in _MAKERS)).digest()
@@ -38,7 +40,10 @@ def compiled(file: str, has_threads: bool) -> Compiled:  # noqa: FBT001
             return found
     tree = rewriting.rewritten(ast.parse(source, file), has_threads=has_threads)
     lines = stalls.add_stalls(tree, Path(file).name) if has_threads else ()
-    found = marshal.dumps(compile(tree, file, "exec", dont_inherit=True)), lines
+    code = compile(tree, file, "exec", dont_inherit=True)
+    if any(getattr(one, "is_lazy", False) for one in ast.walk(tree)):
+        code = code.replace(co_names=(*code.co_names, LAZY_MARK))
+    found = marshal.dumps(code), lines
     if not sys.dont_write_bytecode:
         data, mode = marshal.dumps(found), Path(file).stat().st_mode | 0o200
         loader.set_data(path, sha256(key + data).digest() + data, _mode=mode)  # it never raises

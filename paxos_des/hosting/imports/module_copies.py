@@ -24,6 +24,7 @@ from paxos_des.hosting.callers import is_foreign
 from paxos_des.hosting.files.file_system import FileSystem
 from paxos_des.hosting.gaps import do_nothing, gap, gap_unless_caught
 from paxos_des.hosting.imports.code_cache import compiled
+from paxos_des.hosting.imports.lazy_names import LazyNames
 from paxos_des.hosting.imports.rewriting import HELPERS, is_rewritten
 from paxos_des.hosting.imports.stable_ids import StableIds, node_id
 from paxos_des.hosting.isolation.shared_packages import dependency_of, named_by, watch
@@ -105,6 +106,7 @@ class ModuleCopies:
             self._other_builtins.update(__stall__=threads.stall, __spin__=threads.spin)
             self._other_builtins.update(__stalling__=self._stalling, id=node_id)
         self._loading: dict[str, Strand | None] = {}  # modules, each with the thread that runs it
+        self.lazy_names = LazyNames(system, _spec_of, lambda file: _code_of(file, "", False))  # noqa: FBT003
         self.left_out: list[str] = []  # compiled modules
         self.script: ModuleType | None = None
         self._other_argv: list[str] = []  # the script's or the real one, whichever is hidden
@@ -123,11 +125,15 @@ class ModuleCopies:
             modules.pop(name, None)
         modules.update(self._copies)
         self._swap()
+        if self.lazy_names.namespaces:
+            self.lazy_names.put_back()
 
     def hide(self) -> None:
         [*map(sys.modules.pop, self._copies, repeat(None))]  # faster than a loop
         sys.modules.update(self._originals)
         self._swap()
+        if self.lazy_names.namespaces:
+            self.lazy_names.add_placeholders(self._originals)
 
     def _swap(self) -> None:
         hidden = self._other_builtins
@@ -156,7 +162,8 @@ class ModuleCopies:
         vars(module)["__ids__"] = self.ids
         self._loading[name] = self._system.owned[Threads].current
         try:
-            exec(code or "", vars(module))  # noqa: S102 - this is an import
+            if code is not None:
+                self.lazy_names.execute(code, vars(module))
         except BaseException:
             del self._copies[name], sys.modules[name]
             raise

@@ -33,7 +33,7 @@ def run_script(
         _refuse(where, "a module, or a package with a __main__.py", short_repr(name))
     module, first_event = modules.begin_script(spec, texts), system.event
     try:
-        exec(modules.code_of(str(spec.origin)), vars(module))  # noqa: S102 - that is its purpose
+        modules.lazy_names.execute(modules.code_of(str(spec.origin)), vars(module))
     except SystemExit as error:
         if system.has_failed_fsync:
             raise
