@@ -332,3 +332,23 @@ def test_the_runs_with_a_deadline_are_counted():
     progress = deadlocks.judge_progress(failure, Searched(), events=1)
 
     assert "stuck in none of 1 run with a deadline" in progress.sentence
+
+
+class ResendsAfterDays(Copier):
+    def set_timer(self, name, _):
+        super().set_timer(name, 10**6)
+
+    def on_timer(self, _):
+        self.send_copies()
+
+
+@pytest.mark.usefixtures("stalls_confirmed")
+@pytest.mark.filterwarnings("ignore:a timeout never fires")
+def test_a_fix_that_recovers_only_if_timers_fire_early_is_unknown():
+    failure = with_fix(failure_of({}))
+    slow = replace(failure, scenario=failure.scenario.replace(protocol=ResendsAfterDays))
+
+    replayed = replay_failure(slow)
+
+    assert (replayed.verdict, replayed.stuck.check) == ("unknown", "liveness")
+    assert replay_failure(replace(slow, found={PROGRESS: "not needed"})).verdict == "ok"

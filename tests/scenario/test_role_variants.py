@@ -30,7 +30,7 @@ BODIES = {
     "calls": "def on_start(self): self.send(self.peers, 1)\n    on_message = lambda *_: None",
     "decides": "def on_start(self): self.learned(0, self.send(self.peers, 1) or 1)",
     "listens": "def on_request(self, _): self.send(self.peers, 1)\n    def on_message(*_): pass",
-    "asks": "def on_request(self, _): self.send('hand-0', 1)\n    def on_message(*_): pass",
+    "hands_over": "def on_request(self, _): self.send('hand-0', 1)\n    def on_message(*_): pass",
     "judges": "on_start = on_message = lambda *_: None\n    invariants = [lambda nodes: None]",
     "pings": "def run(self): yield self.learned(self.send(self.peers, Ping()), Pong)",
     "pongs": "def run(self): yield self.learned(self.send(self.peers, Pong()), Ping)",
@@ -190,7 +190,7 @@ def test_a_failure_of_an_unclear_class_that_ran_alone_replays():
 
 @pytest.mark.parametrize("name", ["Boss", "Hand"])
 def test_an_invariant_does_not_make_a_role_unclear(name):
-    file = write("Boss asks, Hand judges")
+    file = write("Boss hands_over, Hand judges")
 
     assert classes_of(Scenario(protocol=f"{file}:{name}")) == "boss=Boss hand=Hand"
 

@@ -8,7 +8,7 @@ import pytest
 from paxos_des import Node, NotSimulatedError, Scenario
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing import confirmations
-from paxos_des.search.fuzzing.patience import Recovery, recovers
+from paxos_des.search.fuzzing.patience import Recovery, recovery_of
 from paxos_des.support import time_limit
 
 pytestmark = pytest.mark.usefixtures("stalls_confirmed", "no_fresh_process")
@@ -117,7 +117,7 @@ def test_a_confirmation_that_runs_out_of_memory_is_unknown():
 
     assert counts(search(LATE_S, "allocate")) == ("unknown", 0, 0, 0, 1)
     with pytest.raises(NotSimulatedError):  # for Hypothesis and `replay`
-        recovers(scenario, "liveness", seed=0)
+        recovery_of(scenario, "liveness", seed=0)
 
 
 def test_a_node_that_fails_during_the_confirmation_has_not_recovered():

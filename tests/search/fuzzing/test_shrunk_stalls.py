@@ -6,7 +6,7 @@ import pytest
 
 from paxos_des import Node, Scenario
 from paxos_des.search.failures import Failure
-from paxos_des.search.fuzzing.patience import recovers, recovers_when_shrunk
+from paxos_des.search.fuzzing.patience import recovers_when_shrunk, recovery_of
 
 
 class Waiting(Node):
@@ -40,4 +40,4 @@ def test_a_lease_ends_a_stall_but_a_slow_heartbeat_does_not(lease, is_only_late)
     )  # fmt: skip
 
     assert recovers_when_shrunk(Failure.of(scenario, (), "liveness")) is is_only_late
-    assert recovers(scenario, "liveness", seed=0) is is_only_late
+    assert recovery_of(scenario, "liveness", seed=0).is_stuck is not is_only_late
