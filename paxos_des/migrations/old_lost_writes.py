@@ -6,7 +6,7 @@ keep their message in the key `saved_write`.
 
 import re
 
-from paxos_des.checks.writes import SavedWrite, first_word, without_numbers
+from paxos_des.checks.saved_write import SavedWrite, first_word, without_numbers
 
 _HINT = re.compile(r" \(if the reply (.*) declines it, call self\.refuse\)$")
 _CONTRADICTION = re.compile(r" got the reply .*, but \S+ learned ")
