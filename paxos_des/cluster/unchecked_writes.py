@@ -8,7 +8,7 @@ from paxos_des.support.diagnostics import Diagnostic
 
 UNCHECKED_WRITE = "unchecked-write"
 DECLARE_A_MODEL = (
-    "If such a reply declines its request, call self.refuse(request) instead. Otherwise, add this "
+    "If such a reply tells the client to try again, call self.refuse(request). Otherwise, add this "
     f"model to your node class, adapted to your operations and their results:{EXAMPLE_MODEL}"
     "Your `operations` must include a read. If a request may abort, write model(state, operation, "
     "result) instead, and yield each state that may follow; the result is paxos_des.UNKNOWN if the "
