@@ -34,7 +34,7 @@ def quick_tools(tmp_path, monkeypatch, no_fresh_process):  # noqa: ARG001 - a fi
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PAXOS_DES_FAILURES", str(FOUND))
-    for module in ("report.page.page", "testing.assertions"):
+    for module in ("cli.files", "testing.assertions"):
         monkeypatch.setattr(f"paxos_des.{module}.save_page", save_page)
     for module in ("search.fuzzing.worker", "cli.explore"):
         monkeypatch.setattr(f"paxos_des.{module}.shrink", shrink_nothing)

@@ -15,8 +15,8 @@ import pytest
 from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.cli import files
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.report.page import page
 from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.fuzzing import worker
@@ -45,7 +45,7 @@ def note_output_at(monkeypatch, owner, name):
 
 
 def test_a_failure_is_printed_before_its_page_and_before_further_seeds(monkeypatch, tmp_path):
-    at_pages = note_output_at(monkeypatch, page, "save_page")
+    at_pages = note_output_at(monkeypatch, files, "save_page")
     at_seeds = note_output_at(monkeypatch, Worker, "try_seeds")
 
     _, printed, _ = in_process(*SEARCH, "--seeds", "3", "--out", str(tmp_path))
@@ -58,7 +58,7 @@ def test_a_failure_is_printed_before_its_page_and_before_further_seeds(monkeypat
 
 
 def test_shrink_prints_its_result_before_it_writes_the_page(monkeypatch, tmp_path):
-    at_pages = note_output_at(monkeypatch, page, "save_page")
+    at_pages = note_output_at(monkeypatch, files, "save_page")
     in_process("show", "volatile-vote", "--html", str(tmp_path / "small.html"))
 
     in_process("shrink", "accept-below-promise", "--out", str(tmp_path / "small.json"))

@@ -228,7 +228,8 @@ def test_a_token_is_no_file_beside_the_test(monkeypatch):
     failure, trusted = Failure.load("one/bug.json"), []
     monkeypatch.chdir(Path(__file__).parent)
     monkeypatch.setattr(
-        "paxos_des.testing.failures.as_failure", lambda _, trust: trusted.append(trust) or failure
+        "paxos_des.testing.failures.current_failure",
+        lambda *_, trust: trusted.append(trust) or failure,
     )
 
     complaint(token_of(failure))

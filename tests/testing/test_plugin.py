@@ -1,6 +1,7 @@
 """The pytest plugin, in pytest runs of its own."""
 
 import re
+import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -160,11 +161,13 @@ def test_a_failure_is_shown_although_it_cannot_be_saved(tmp_path, monkeypatch):
         assert_safe(run)
 
 
-def test_a_missing_package_is_named(monkeypatch):
-    monkeypatch.setitem(sys.modules, "hypothesis", None)
+@pytest.mark.parametrize("name", ["runs", "scenarios", "ClusterMachine"])
+def test_a_missing_package_is_named(name):
+    code = f"import sys; sys.modules['hypothesis'] = None; from paxos_des.testing import {name}"
 
-    with pytest.raises(ModuleNotFoundError, match=r"install .*hypothesis$"):
-        sys.modules["paxos_des.testing"].__getattr__("runs")
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+
+    assert re.search(r"install .*hypothesis$", done.stderr)
 
 
 def test_pytest_does_not_rewrite_the_assertions_of_the_package(pytestconfig):
