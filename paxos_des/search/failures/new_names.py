@@ -1,12 +1,14 @@
 """Finds the new name of a class or a parameter that a failure names, and the code no longer has.
 
-A name is followed only if a single match is possible. If there are several candidates, or the old
-name may simply have gone, that match is the only one with which the saved violation recurs.
+A name is followed only if a single match is possible. If there are several candidates, or the new
+name may have been there before, that match is the only one with which the saved violation recurs.
 """
 
 import json
 import re
+import sys
 from collections.abc import Iterator, Mapping
+from itertools import filterfalse
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -16,7 +18,7 @@ from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.node.params import default_params
 from paxos_des.scenario.loader import load_module
-from paxos_des.scenario.node_params import Params, check_params, param_choices
+from paxos_des.scenario.node_params import Params, check_params
 from paxos_des.scenario.own_protocol import class_names, map_names, module_in_file
 from paxos_des.scenario.project_layout import bytes_in
 from paxos_des.scenario.protocols import definition_of
@@ -28,6 +30,8 @@ from paxos_des.search.failures.trust import CodeRecord, admit_code, classes_inst
 
 DECLARED_PARAMS = "declared params"
 """In `found`, the names of all params that the protocol had, if the scenario sets any."""
+DECLARED_CLASSES = "declared classes"
+"""In `found`, the names of all node classes that the modules of the protocol had."""
 
 type Document = Mapping[str, Any]
 
@@ -37,14 +41,23 @@ class Renamed(NamedTuple):
 
     document: Document
     notes: tuple[str, ...] = ()  # one for each new name
-    is_guess: bool = (
-        False  # the old name may have been moved or removed, and the new one be unrelated
-    )
+    is_guess: bool = False
+    """The old name may have been moved or removed, and the new one be unrelated."""
 
 
-def note_on_params(scenario: Scenario) -> dict[str, list[str]]:
-    """Return what `found` needs to tell a renamed parameter from one that was always there."""
-    return {DECLARED_PARAMS: _declared_by(scenario.definition.classes)} if scenario.params else {}
+def notes_on_names(scenario: Scenario) -> dict[str, list[str]]:
+    """Return what `found` needs to tell a new name from one that was always there."""
+    classes = scenario.definition.classes
+    notes = {DECLARED_PARAMS: _declared_by(classes)} if scenario.params else {}
+    names: set[str] = set()
+    for kind in filterfalse(is_of_package, classes):
+        variables = getattr(sys.modules.get(kind.__module__), "__dict__", {})
+        names.update(name for name, value in variables.items() if _is_users_node(value))
+    return notes | ({DECLARED_CLASSES: sorted(names)} if names else {})
+
+
+def _is_users_node(value: object) -> bool:
+    return isinstance(value, type) and issubclass(value, Node) and not is_of_package(value)
 
 
 def _declared_by(classes: tuple[type, ...]) -> list[str]:
@@ -95,11 +108,12 @@ def _with_new_classes(
     local = admit_code(f"{place}:{defined[0]}", where, folder, record, trust=trust)
     local_place = local.rpartition(":")[0]
     module = module_in_file(local_place) if place.endswith(".py") else load_module(local_place)
-    is_guess = _may_have_moved(old, Path(str(module.__file__)))
+    before = document["found"].get(DECLARED_CLASSES)
+    may_have_moved = _may_have_moved(old, Path(str(module.__file__)))
     for new in defined:
-        kind, new_name = vars(module).get(new), f"{place}:{new}"
-        is_node = isinstance(kind, type) and issubclass(kind, Node) and not is_of_package(kind)
-        if is_node and new_name not in class_names(protocol).values():
+        new_name = f"{place}:{new}"
+        is_guess = may_have_moved or not isinstance(before, list) or new in before
+        if _is_users_node(vars(module).get(new)) and new_name not in class_names(protocol).values():
             renamed = _with_class(protocol, name, new_name)
             note = f"the class {old} is now {new}"
             yield Renamed(with_code(document, {"protocol": renamed}), (note,), is_guess)
@@ -140,15 +154,9 @@ def _with_new_params(given: Renamed, protocol: str) -> Iterator[Renamed]:
             check_params(Params(((new, json.dumps(params[old])),)), classes)
         except ScenarioError:  # it takes another kind of value
             continue
-        is_safe = isinstance(before, list) or params[old] in _own_values(classes, new)
         notes = (*given.notes, f"the parameter {old} is now {new}")
-        yield Renamed(_with_param_name(document, old, new), notes, given.is_guess or not is_safe)
-
-
-def _own_values(classes: tuple[type, ...], name: str) -> list[object]:
-    """Return the values that a search tries anyway, so that a wrong match would do no harm."""
-    defaults = [params[name] for params in map(default_params, classes) if name in params]
-    return [*defaults, *param_choices(classes, {}).get(name, ())]
+        is_guess = given.is_guess or not isinstance(before, list)
+        yield Renamed(_with_param_name(document, old, new), notes, is_guess)
 
 
 def _with_param_name(document: Document, old: str, new: str) -> Document:

@@ -47,7 +47,7 @@ def edit(*changes, more=""):
 
 def make_old():
     document = json.loads(Path("bug.json").read_text())
-    del document["found"]["declared params"]
+    del document["found"]["declared params"], document["found"]["declared classes"]
     Path("bug.json").write_text(json.dumps(document | {"version": 8}))
 
 
@@ -100,6 +100,28 @@ def test_a_moved_class_is_not_taken_for_its_correct_neighbour():
     edit(CLASS, FIX)
 
     with pytest.raises(InputError, match="Counter"):
+        replay_failure("bug.json")
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_class_that_was_always_there_is_no_new_name(is_old):
+    plain = "class Plain(Node):\n    def on_request(self, request): self.reply(request)\n"
+    edit(("class Counter", f"{plain}    params = dict(step=1)\nclass Counter"))
+    scenario = Scenario(protocol="counter.py:Counter", nodes=1, requests=1, params={"step": 3})
+    simulate(scenario).save("bug.json")
+    if is_old:
+        make_old()
+    Path("counter.py").write_text(Path("counter.py").read_text().partition("class Counter")[0])
+
+    with pytest.raises(InputError, match="Counter"):
+        replay_failure("bug.json")
+
+
+def test_an_old_file_does_not_pass_by_setting_an_unrelated_parameter_to_its_default():
+    make_old()
+    edit(('"step": 1,', '"verbosity": 3,'), ('self.params["step"]', "1"))
+
+    with pytest.raises(InputError, match="step"):
         replay_failure("bug.json")
 
 
