@@ -35,6 +35,11 @@ class ReportedVoters:
         self.is_assumed = vote.voters is not None
         self._add(vote)
 
+    @property
+    def may_need_more(self) -> bool:
+        """Whether progress may need more than `nodes_needed` says."""
+        return self.without_quorum(()) is not None
+
     def without_quorum(self, available: Container[NodeId]) -> tuple[NodeId, ...] | None:
         """Return a set of voters of which too few are available, or None."""
         for voters, needed in self._needed.items():

@@ -381,6 +381,43 @@ def test_an_old_failure_says_which_requests_are_writes(message, skipped, verdict
     assert simulate(old).verdict == verdict
 
 
+def counts_or_aborts(state, _operation, result):
+    yield state if result == "abort" else (state or 0) + 1
+
+
+def counts_nothing(state, _operation, _result):
+    yield state
+
+
+@pytest.mark.parametrize(
+    ("model", "skipped", "verdict"),
+    [
+        (counts_or_aborts, "abort", "ok"),
+        (counts_or_aborts, "ok", "violated"),
+        (counts_nothing, "abort", "ok"),
+        (counts_nothing, "ok", "violated"),
+    ],
+)
+def test_a_model_that_allows_an_abort_overrules_an_old_failure(model, skipped, verdict):
+    kind = type("Aborts", (Counts,), {"model": model, "__qualname__": "<locals>.Aborts"})
+    message = SAVED.format("increment") + HINT.format(repr(skipped))
+    old = scenario(kind, params={"usual": "ok", "skipped": skipped}, saved_write=message)
+
+    assert simulate(old).verdict == verdict
+
+
+def test_a_single_decision_does_not_pass_for_a_log():
+    class Decides(Node):
+        def on_request(self, request):
+            if request.number == 0:
+                self.learned(0, request)
+            self.reply(request)
+
+    run = simulate(scenario(Decides))
+
+    assert (run.verdict, run.verdicts["lost-write"]) == ("ok", "not checked")
+
+
 def test_an_explanation_has_no_steps_of_the_confirming_run():
     steps = simulate(scenario()).explain(node="node-0")
 

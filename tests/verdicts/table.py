@@ -92,6 +92,10 @@ SLOW = ("delay=20ms",)
 NO_LOG = {"keys": SLOW, "ignore": ("nothing-learned",)}
 OUTAGE = ("failed_nodes=2", "failed_at=1s", "horizon=3s")
 BACKUPS_DOWN = ('faults=[{at="0s", crash="node-0"}, {at="0s", crash="node-1"}]', "warm_start=off")
+ONE_BY_ONE = ("clients=1", "requests=4", "max_in_flight=1", "first_contact=node-2", "delay=1ms")
+ONE_BY_ONE += ("drop=0", "duplicate=0", "think_max=0ms", "liveness_deadline=none")
+ONE_SLOT = (*ONE_BY_ONE, 'faults=[{at="4ms", crash="node-0"}, {at="4ms", crash="node-1"}]')
+NO_SLOT = {"keys": (*ONE_BY_ONE, *BACKUPS_DOWN), "ignore": ("nothing-learned",)}
 STUCK = (
     'faults=[{at="100ms", cut=["node-0", "node-2"], duration="100ms"}]', "nemesis=none", "drop=0",
     "duplicate=0", "delay=1ms", "clients=1", "requests=20", "arrivals=open", "max_in_flight=all",
@@ -130,6 +134,12 @@ SERVICE = [
     broken("primary.py:GivesUpWithOk", keys=OUTAGE, sweep="violated"),
     broken("primary.py:GivesUpWithOk", label="never learns", keys=BACKUPS_DOWN, sweep="unknown",
            ignore=("nothing-learned",), availability=NO_NUMBER, in_ci=True),
+    broken("primary.py:GivesUpWithOk", label="one slot", keys=ONE_SLOT, scenario="own",
+           run="unknown", fuzz="unknown|violated", sweep="unknown", in_ci=True),
+    broken("primary.py:GivesUpWithOk", label="no slot", **NO_SLOT, run="unknown", fuzz="unknown",
+           hypothesis="unknown"),
+    broken("primary.py:GivesUpWithModel", keys=ONE_SLOT, run="unknown"),
+    correct("primary.py:Primary", label="one slot", keys=ONE_SLOT, run="ok"),
     correct("primary.py:Accounts", keys=(*OUTAGE, "max_in_flight=all"), sweep="ok"),
     correct("lock.py", run="ok", fuzz="ok", sweep="ok"),
 ]

@@ -7,11 +7,16 @@ evidence of a violation.
 
 from paxos_des.node.runtime.events import PrimaryEvent
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
-from paxos_des.scenario.protocol.mentions import clearly_calls, likely_calls, refers_to
+from paxos_des.scenario.protocol.mentions import calls, clearly_calls, likely_calls, refers_to
 
 
 def may_learn(protocol: ProtocolDefinition) -> bool:
     return any(clearly_calls(kind, "learned") for kind in protocol.classes)
+
+
+def mentions_learned(protocol: ProtocolDefinition) -> bool:
+    """Like `may_learn`, but a namesake counts too."""
+    return any(calls(kind, "learned") for kind in protocol.classes)
 
 
 def groups_that_may_learn(protocol: ProtocolDefinition) -> set[str]:

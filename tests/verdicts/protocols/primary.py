@@ -47,6 +47,16 @@ class GivesUpWithOk(Primary):
         self.reply(request, "ok")
 
 
+class GivesUpWithModel(GivesUpWithOk):
+    """Broken in the same way. Its workload has no read."""
+
+    def operations(random, client, number):
+        return ("put", client, number)
+
+    def model(state, operation):
+        return operation[2], "ok"
+
+
 class Busy(Primary):
     """Broken: it declines with a reply. Its log holds only the value of a put."""
 
