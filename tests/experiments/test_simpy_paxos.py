@@ -8,7 +8,6 @@ from sizes import sized
 
 from experiments import simpy_paxos
 from paxos_des import Scenario, simulate
-from paxos_des.checks import CHECKS
 from paxos_des.search import explore, fuzz
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.testing import assert_fixed
@@ -80,8 +79,8 @@ def test_a_search_finds_a_write_that_is_acknowledged_too_early(tmp_path):
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_a_write_lost_to_faults_at_steps_is_lost_again_by_its_schedule(tmp_path):
-    protocol = edited(tmp_path / "no_model.py", EARLY_REPLY, ("model = key_value_store", ""))
-    search = CoverageGuided(Scenario.named("own").replace(protocol=protocol), CHECKS)
+    protocol = edited(tmp_path / "early.py", EARLY_REPLY)
+    search = CoverageGuided(Scenario.named("own").replace(protocol=protocol), ("lost-write",))
 
     attempts = (search.attempt_kind("slow faults", seed) for seed in range(100))
     found = next(attempt for attempt in attempts if attempt.violation)

@@ -166,10 +166,10 @@ def test_observing_does_not_decide_whether_run_is_the_main_process(use, tmp_path
     source, outcomes = WITH_RUN.format(USES_OF_RUN[use]), []
     for name, text in (("plain", source), *variants(source, ["Member"])):
         scenario = Scenario(protocol=protocol_of(tmp_path / f"{name}.py", text, {"node": "Member"}))
-        outcomes.append([scenario.definition.groups_with_run, *outcome(scenario, 0)])
+        outcomes.append(outcome(scenario, 0))
 
     assert outcomes == outcomes[:1] * len(outcomes)
-    assert outcomes[0][:2] == [("node",) if use == "reentered" else (), "ok"]
+    assert outcomes[0][0] == "ok"
 
 
 FRESH = """

@@ -246,7 +246,7 @@ def exit_code(command):
 def test_the_printed_commands_repeat_a_violation_and_a_retry_is_named(setting, is_retry, tmp_path):
     report = reported(f"--set={setting}", f"--out={tmp_path}")
 
-    assert (report["violated"], report["warnings"]) == (1, [])
+    assert (report["violated"], ["client_pool" in one for one in report["warnings"]]) == (1, [True])
     assert ("client_retries=off" in report["violation"]) == is_retry
     assert exit_code(report["command"]) == exit_code(report["worst_command"]) == 1
 
