@@ -3,11 +3,16 @@
 A sign only makes `protocol_name` refuse a name and ask the user. It never selects a class.
 """
 
+import re
 from collections.abc import Callable
+from inspect import isabstract
 from itertools import chain, permutations
+from keyword import kwlist
+from types import CodeType
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
+from paxos_des.node.params import default_params
 from paxos_des.node.runtime.handlers import handlers_of, has_checks, is_passive
 from paxos_des.scenario.own_protocol import Kinds
 from paxos_des.scenario.protocol.client_guess import serves_requests
@@ -25,6 +30,10 @@ def seem_whole(groups: Kinds) -> bool:
 def seem_unrelated(groups: Kinds) -> bool:
     """Return whether the classes of a file may be several protocols, or variants of one."""
     kinds = [*groups.values()]
+    if not any(map(serves_requests, kinds)) and any(
+        _is_original(base, kinds) for base in kinds[0].__bases__
+    ):
+        return True
     if not (seem_whole(groups) and all(map(_may_begin, kinds))):
         return False
     bases = (base for base in kinds[0].__mro__ if base in kinds[1].__mro__)
@@ -32,6 +41,15 @@ def seem_unrelated(groups: Kinds) -> bool:
         return True
     are_judged = all(serves_requests(one) or calls(one, "learned") for one in kinds)
     return are_judged and not _all_linked(groups, _talks_to)
+
+
+def _is_original(base: type, kinds: list[type[Node]]) -> bool:
+    """Return whether a base class may be a protocol, and all these classes its variants."""
+    if not issubclass(base, Node) or base.__name__.startswith("_") or isabstract(base):
+        return False
+    are_heirs = all(issubclass(kind, base) for kind in kinds)
+    add_handlers = all(handlers_of(kind) > handlers_of(base) for kind in kinds)
+    return are_heirs and not add_handlers and bool(handlers_of(base)) and _has_outcome(base)
 
 
 def seem_roles(groups: Kinds) -> bool:
@@ -82,6 +100,7 @@ def _addresses(kind: type[Node], group: str, _: type[Node]) -> bool:
 def _talks_to(kind: type[Node], _: str, other: type[Node]) -> bool:
     """Return whether two classes share a question and its response, or one waits for the other."""
     shared = _message_types(kind) & (_message_types(other) | _awaited(other))
+    shared -= set(map(_plain, (*default_params(kind), *default_params(other))))
     if len(shared) >= (1 if is_passive(other) else 2):
         return True
     if not (_may_begin(kind) and calls(kind, "send") and _listens(other)) or _may_begin(other):
@@ -121,7 +140,8 @@ def _has_outcome(kind: type[Node]) -> bool:
 def _message_types(kind: type[Node]) -> set[str]:
     """Return the names of the classes, and the words, that may stand for messages in a class."""
     used = [one for one in own_code(kind).objects.values() if isinstance(one, type)]
-    used = [one for one in used if not (is_of_package(one) or issubclass(one, Node))]
+    used = [one for one in used if not is_of_package(one)]
+    used = [one for one in used if not issubclass(one, Node | BaseException)]
     words = _strings_in(kind).difference(*map(_strings_in, used))  # not the names of fields
     names = [*(one.__name__ for one in used), *filter(str.isidentifier, words)]
     return set(map(_plain, names))
@@ -134,7 +154,17 @@ def _strings_in(kind: type) -> set[str]:
     names = {one.__module__ for one in code.classes}
     names.update(*(vars(one).get("__static_attributes__", ()) for one in code.classes))
     parts = (part for function in code.functions for part in nested_code(function.__code__))
-    values = [one for part in parts for one in part.co_consts]
-    values += [item for value in values if type(value) is tuple for item in value]
+    values = [one for part in parts for one in _constants_in(part)]
     values += [one for one in code.objects.values() if type(one) is str and one not in names]
     return {value for value in values if type(value) is str}
+
+
+def _constants_in(code: CodeType) -> list[object]:
+    """Return the constants of some code, without those that pytest has added to its assertions."""
+    values = list(code.co_consts)
+    values += [item for value in values if type(value) is tuple for item in value]
+    if "@pytest_ar" not in code.co_names:
+        return values
+    added = {*code.co_varnames, *code.co_freevars, *code.co_names, *kwlist}
+    words = (one for one in values if type(one) is str)
+    return [one for one in words if one not in added and not re.fullmatch(r"py\d+", one)]
