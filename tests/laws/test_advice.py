@@ -397,7 +397,9 @@ class Listens(Node):
 """
 
 
-@pytest.mark.parametrize("name", ["greets.py:Greets", "a=greets.py:Greets,b=greets.py:Listens"])
+@pytest.mark.parametrize(
+    "name", ["node=greets.py:Greets", "a=greets.py:Greets,b=greets.py:Listens"]
+)
 def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name):
     Path("greets.py").write_text(TAKES_NO_REQUESTS, encoding="utf-8")
     found = Command(("fuzz", name, "--seeds", "9", "--no-shrink", "--set", "requests=30"))

@@ -3,6 +3,7 @@
 # ruff: noqa: ARG002 - handlers need not use their arguments
 
 import json
+import linecache
 import re
 import shlex
 import subprocess
@@ -433,6 +434,7 @@ def test_source_that_has_changed_since_its_import_is_not_shown(tmp_path):
     (file := tmp_path / "edited_later.py").write_text(source)
     run = run_of(f"{file}:Edited", nodes=1)
     file.write_text(source.replace("= 1", "= 2"))
+    linecache.clearcache()  # or the old source would be shown
 
     assert "self.x = 2" not in run.explain(1)
     assert "Edited.on_start, whose source is missing, or has changed" in run.explain(1)

@@ -229,7 +229,7 @@ def test_an_old_file_gains_an_order(how):
     (failure if how == "save" else shrink(failure, runs_max=20).failure).save("bug.json")
     edit(*SLOWER)
 
-    assert (document()["version"], replay_failure("bug.json").verdict) == (8, "violated")
+    assert (document()["version"], replay_failure("bug.json").verdict) == (9, "violated")
 
 
 def test_saving_a_fixed_failure_keeps_its_order():

@@ -134,8 +134,8 @@ def test_no_message_is_overtaken_if_the_links_rule_it_out(shifted_runs, keys):
     assert not any(delays_of(short) for _, short in shifted_runs(scenario_of(**keys), 8))
 
 
-def test_the_built_in_paxos_and_the_users_shorter_faults_are_left_alone(shifted_runs):
-    assert not list(shifted_runs(Scenario.named("partitions"), 4))
+def test_paxos_gets_these_runs_but_the_users_shorter_faults_are_left_alone(shifted_runs):
+    assert list(shifted_runs(Scenario.named("partitions"), 4))
     assert not list(shifted_runs(scenario_of(**{"nemesis.lasts": ["1ms", "400ms"]}), 4))
 
 
