@@ -49,7 +49,8 @@ def test_a_later_round_is_the_same_in_any_worker_and_in_a_repetition(protocol):
     first, second = (worker.try_seeds(range(32, 40)).behaviours for worker in (used, fresh))
 
     assert first == second
-    assert first.startswith(repeating.attempt_again(32)[0].behaviour.to_bytes(8, "little"))
+    with repeating.watch.watching():
+        assert first.startswith(repeating.attempt_again(32)[0].behaviour.to_bytes(8, "little"))
 
 
 def events_by_kind(worker, strategy):
