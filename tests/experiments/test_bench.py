@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from experiments.bench import run
+from experiments.bench import main_uses, run
 from experiments.bench.measure import Sample
 from experiments.bench.rows import Row
 from experiments.bench.stable import StableSample
@@ -55,3 +55,13 @@ def test_too_much_memory_fails_the_check_only_when_asked(
     assert run.main(["--quick"]) == 0
     assert run.main(["--quick", "--check"]) == 1
     assert "bench: stable leader, 10 values" in capsys.readouterr().err
+
+
+def test_a_main_use_is_timed_through_each_interface(capsys):
+    file = Path(run.__file__).parents[1] / "own_protocols" / "mencius.py"
+
+    code = main_uses.main([f"{file}:Site", f"{file}:Site", "--only=small sweep", "--repeats=1"])
+
+    rows = [line.split(" | ") for line in capsys.readouterr().out.splitlines()[2:]]
+    assert (code, [row[1] for row in rows]) == (0, ["command", "pytest", "Python"])
+    assert all(float(cell) > 0 for row in rows for cell in row[2:5])
