@@ -30,7 +30,7 @@ ConjectureData for_choices choices interesting_origin InterestingOrigin from_exc
 UnsatisfiedAssumption skip_exceptions_to_reraise failure_exceptions_to_catch settings _runner
 interesting_test_cases statistics collector value -phase distinct-failures junkdrawer
 _gc_cumulative_time providers _seen_modules _sys_modules_len observability observability_enabled
-branches _collecting_lines scrutineer nodes _ConjectureData__span_record TrailType valid_test_cases
+branches _collecting_lines nodes _ConjectureData__span_record TrailType valid_test_cases
 note_statistics
 """
 
