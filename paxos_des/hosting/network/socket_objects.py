@@ -28,8 +28,8 @@ from paxos_des.hosting.network.sockets import (
     Endpoint,
     SocketTable,
 )
+from paxos_des.hosting.plain_numbers import plain_number
 from paxos_des.hosting.threads.threads import Threads
-from paxos_des.hosting.timeouts import plain_number
 
 _RealSocket = socket.socket
 _real_create_server = socket.create_server

@@ -32,7 +32,7 @@ from paxos_des.hosting.gaps import Abandoned, gap
 from paxos_des.hosting.isolation.node_logging import note_logged
 from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.hosting.life import NodeLife
-from paxos_des.hosting.timeouts import plain_number
+from paxos_des.hosting.plain_numbers import plain_number
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.sim.events import STALL, NemesisEvent
 from paxos_des.support.unwinding import Unwinding
