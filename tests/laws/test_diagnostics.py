@@ -298,7 +298,7 @@ def test_pytest_silences_a_kind_or_fails_on_it(pytester):
 
     def outcomes(*options):
         return pytester.runpytest(
-            "-p", "no:cacheprovider", "-W", "always", *options
+            "-p", "no:cacheprovider", "--assert=plain", "-W", "always", *options
         ).parseoutcomes()
 
     assert outcomes("--paxos-strict") == {"passed": 1, "failed": 1, "warnings": 2}

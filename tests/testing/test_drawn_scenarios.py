@@ -59,8 +59,14 @@ def test_scenarios_differ_in_every_aspect():
     assert len(set(found)) >= 85
     assert {one.acceptors for one in found} == {3, 4, 5}
     assert {one.leaders for one in found} == {1, 2, 3}
-    for key in ("phase1", "heartbeats", "pump", "drop", "duplicate", "has_disks", "reads"):
+    for key in ("phase1", "heartbeats", "pump", "drop", "duplicate", "has_disks"):
         assert len({getattr(one, key) for one in found}) > 1, key
+
+
+def test_some_scenarios_have_leases():
+    thorough = settings(GENERATE, max_examples=1_000)
+
+    assert find(scenarios(), lambda one: one.reads != "log", settings=thorough).reads == "lease"
 
 
 def test_a_scenario_shrinks_to_a_small_one_without_faults():
