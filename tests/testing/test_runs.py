@@ -63,7 +63,8 @@ def test_almost_every_example_has_a_seed_of_its_own(scenario, monkeypatch) -> No
 
     is_safe()
 
-    assert len(set(found)) >= 98
+    # Hypothesis edits the bytes of one example in ten, which often leaves the seed as it is.
+    assert len(set(found)) >= 90
 
 
 @pytest.mark.sampled(every=2)
