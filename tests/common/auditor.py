@@ -137,7 +137,9 @@ def _of_faults(most_down, events):
         if kind in STOPS and not (kind == "pause" and (is_frozen or event["time_us"] in frozen_us)):
             stopped.add((node, STOPS[kind]))
         stopped.discard((node, kind))
-        down = {name for name, _ in stopped if not name.startswith("client")}
+        # A node's own pause may end during a pause of all nodes, without any event.
+        known = {name for name, end in stopped if not (is_frozen and end == "resume")}
+        down = {name for name in known if not name.startswith("client")}
         if len(down) > most_down and following["time_us"] > event["time_us"]:
             yield f"too many nodes down: {sorted(down)} after event {event['index']}"
             return
