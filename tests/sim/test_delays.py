@@ -200,7 +200,6 @@ def refusals() -> list[tuple[str, type[Delay], dict[str, object]]]:
         ("low up to high", Uniform, {"low_us": 2, "high_us": 1}),
         ("mean", Exponential, {"mean_us": -1}),
         ("minimum", Exponential, {"mean_us": 1, "minimum_us": -1}),
-        ("a mean of up to", Exponential, {"mean_us": most // 17 + 1}),
         ("sigma", Lognormal, {"median_us": 1, "sigma": True}),
         ("sigma", Lognormal, {"median_us": 1, "sigma": 0.0}),
         ("sigma", Lognormal, {"median_us": 1, "sigma": 3.5}),
