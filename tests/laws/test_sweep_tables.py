@@ -172,8 +172,8 @@ def test_printed_names_work_in_functions(key):
     np.testing.assert_allclose(lines_of(plot_metric(table, short))[0].get_ydata(), expected / 1000)
     with pytest.raises(InputError, match="expected none for latency_p99"):
         summarize(table, "latency_p99", statistic="p50")
-    with pytest.raises(InputError, match="such as 'latency_us'"):
-        compare(table, "latency_p99", "acceptors", 3)
+    (difference,) = compare(table, short, "acceptors", 3)["estimate"]
+    assert difference == expected[1] - expected[0]
 
 
 def test_a_sweep_without_varied_keys_says_what_to_write():
