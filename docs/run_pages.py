@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 GALLERY = "gallery.md"
 PRIMER = "paxos-in-ten-minutes.md"
 _DIAGRAM = re.compile(r"<!-- run: ([\w-]+) -->\n```mermaid\n.*?```", re.DOTALL)
+_FIRST_SHOWN = {"two-leaders": "n1->>n3: Request", "ignored-vote": "n4->>n3: Promise"}
+"""Where a diagram begins, if its earlier messages repeat the previous diagram."""
 
 
 def on_files(files: "Files", config: "MkDocsConfig") -> "Files":
@@ -59,8 +61,8 @@ def with_diagrams(markdown: str) -> str:
         _, run = primer_runs()[found[1]]
         text = mermaid_of(run.trace, None, view_of(run.scenario).wording)
         text = re.sub(r"( in)? slot 0| after 1 ms", "", text)  # the same for all messages
-        if found[1] != "one-leader":  # up to the second request, it repeats that run
-            text = text[: text.index("    Note")] + text[text.index("    n1->>n3: Request") :]
+        if first := _FIRST_SHOWN.get(found[1]):
+            text = text[: text.index("    Note")] + text[text.index(f"    {first}") :]
         return f"<!-- run: {found[1]} -->\n```mermaid\n{text}```"
 
     return _DIAGRAM.sub(diagram, markdown)
