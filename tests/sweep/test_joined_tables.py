@@ -5,7 +5,7 @@ import pytest
 from matplotlib.figure import Figure
 
 from paxos_des.sweep import compare, summarize
-from paxos_des.sweep.figures.panel import plot_metric
+from paxos_des.sweep.figures.metric import plot_metric
 
 
 def runs(more, **cells):

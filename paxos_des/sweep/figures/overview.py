@@ -2,7 +2,8 @@
 
 With `--plot` and `plot_service`, the last varied key is the x-axis, and each combination of the
 others is a line. However, if any key has more than seven values, the key with the most becomes the
-x-axis. Axes that span a wide range are logarithmic.
+x-axis. Axes that span a wide range are logarithmic. The lines of the downtime per year are its
+sources, so each combination of the other keys gets its own panels.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -34,11 +35,13 @@ from paxos_des.sweep.decisions import (
 )
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
+    MOVABLE,
     STYLE,
     SweepFigure,
     as_typed,
     column_title,
 )
+from paxos_des.sweep.figures.downtime import DowntimePanel
 from paxos_des.sweep.figures.panel import (
     LETTER_IN,
     Horizontal,
@@ -48,10 +51,10 @@ from paxos_des.sweep.figures.panel import (
     folded,
     line_looks,
     line_name,
-    set_scale,
     with_cluster_names,
 )
 from paxos_des.sweep.intervals import check_columns
+from paxos_des.sweep.long_run.averages import has_long_run
 from paxos_des.sweep.measured_time import measured_time
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.overload import QUEUE_GROWS
@@ -77,6 +80,7 @@ LOAD = frozenset(keys_with(Role.VOLUME | Role.PACE)) - {"requests"}
 """Keys that change how many requests there are in a second."""
 SETTINGS_MAX, SETTING_LETTERS_MAX = 8, 24
 BESIDE_LETTERS = 34
+SOURCES_ACROSS = 3
 _DECISION_TITLES = {DECIDED: "runs that decide", FIRST_DECISION: "mean time to the\nfirst decision"}
 _MARKS = {"↕": "too few runs or answers for a bound", "△": "a lower bound"}
 
@@ -85,6 +89,7 @@ def plot_service(
     table: pd.DataFrame, varied: Sequence[str] | None = None, *, details: bool = False
 ) -> Figure:
     """Return a figure of what clients see: availability, and the 99th percentile of the latency.
+    If failures are rare, the downtime per year and its sources replace the availability.
 
     Extra panels show violations, custom metrics and, for a protocol without clients, decisions.
     Empty panels are omitted.
@@ -101,6 +106,8 @@ def plot_service(
     varied = [varied] if isinstance(varied, str) else varied
     check_columns(table, *(varied or ()))
     varied = point_keys(table, "varied=") if varied is None else varied
+    if not varied and (origin := provenance_of(table)):  # an axis needs a value
+        table, varied = table.assign(scenario=origin["scenario"]["name"]), ["scenario"]
     x, line_keys, facet_keys = _roles(table, varied)
     panels = _panels(table, varied, details=details)
     points = with_cluster_names(panels[0].points, table)
@@ -128,7 +135,9 @@ def plot_service(
                 axes.set_ylabel("" if column and number else title)
                 if place == 0 and facet:
                     _name_facet(axes, facet_keys, facet)
-            set_scale(alike[0], panel)
+            panel.set_scale(alike[0])
+            if isinstance(panel, DowntimePanel):
+                _name_sources(figure, alike[-1], is_wide=details)
         figure.align_ylabels()
         if details:
             height_in = max(height_in + 0.6, SLIDE_IN)
@@ -160,6 +169,8 @@ def _roles(table: pd.DataFrame, varied: Sequence[str]) -> tuple[str, list[str], 
     if max(sizes.values()) > len(COLOURS):  # an axis has more room than a legend
         names.sort(key=sizes.__getitem__)
     *others, x = names
+    if has_long_run(table):
+        return x, [], others
     if not others or len(table[others].drop_duplicates()) <= len(COLOURS):
         return x, others, []
     return x, others[-1:], others[:-1]
@@ -184,6 +195,11 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
         return [one for one in found if not one.is_empty]
 
     panels = measured("availability")
+    if has_long_run(table):
+        downtime = DowntimePanel(table, varied)
+        is_complete = downtime.points["estimate"].notna().all()
+        panels = [downtime] if is_complete else [downtime, *panels]
+        details = False  # they are about the runs without a failure
     if details:
         if has_clients_share(table):
             panels += measured("late_by_timeout")
@@ -276,13 +292,25 @@ def _add_legend(
         )
 
 
+def _name_sources(figure: Figure, axes: Axes, *, is_wide: bool) -> None:
+    """Name the sources of downtime in their panel, or above it if a column has no room for that."""
+    if is_wide:
+        axes.legend().set_gid(MOVABLE)
+        return
+    handles, labels = axes.get_legend_handles_labels()
+    figure.legend(handles, labels, loc="outside upper center", ncols=SOURCES_ACROSS)
+    figure.set_figheight(figure.get_figheight() + LINE_IN * ceil(len(labels) / SOURCES_ACROSS))
+
+
 def _add_title(figure: Figure, table: pd.DataFrame, keys: Sequence[str]) -> None:
     """Say what was varied, and when nodes failed."""
     *others, last = map(column_title, keys)
     is_clientless = has_values(table, DECIDED) and not has_values(table, "availability")
     subject = "Decisions" if is_clientless else "What clients see"
-    title = f"{subject}, by {' and '.join(filter(None, (', '.join(others), last)))}"
-    said = "; ".join((title, *_when_failed(provenance_of(table))))
+    by = " and ".join(filter(None, (", ".join(others), last)))
+    said = "; ".join((f"{subject}, by {by}", *_when_failed(provenance_of(table))))
+    if has_long_run(table):
+        said = f"Downtime and latency, by {by}"
     room = int(figure.get_figwidth() / LETTER_IN / 1.5)
     figure.suptitle(as_typed(folded(said, room)), size=11, weight="bold")
 
@@ -330,6 +358,8 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
         said.append("Bars: 95% confidence, unless all runs agree.")
     else:
         said.append("One run for each point, so there are no intervals.")
+    if has_long_run(table):
+        said.append("The sources of downtime are not stacked; they add up to the total.")
     marks = "".join(one.get_title("left") + one.get_title("right") for one in figure.axes)
     said += [f"{mark}: {meaning}." for mark, meaning in _MARKS.items() if mark in marks]
     said += _remarks_on_load(table, varied)
