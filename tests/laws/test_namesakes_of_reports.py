@@ -79,8 +79,7 @@ def test_a_namesake_changes_no_run(namesake, name, scenario_of):
     "namesake",
     [
         ("", "pass"),
-        NAMESAKES["field"],
-        NAMESAKES["attribute"],
+        *NAMESAKES.values(),
         ("class Log:\n def NAME(self, slot): pass", "Log().NAME(1)"),
     ],
 )

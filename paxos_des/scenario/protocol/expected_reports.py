@@ -7,11 +7,18 @@ evidence of a violation.
 
 from paxos_des.node.runtime.events import PrimaryEvent
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
-from paxos_des.scenario.protocol.mentions import calls, clearly_calls, likely_calls, refers_to
+from paxos_des.scenario.protocol.mentions import (
+    calls,
+    clearly_calls,
+    likely_calls,
+    may_call_from_outside,
+    refers_to,
+)
 
 
 def may_learn(protocol: ProtocolDefinition) -> bool:
-    return any(clearly_calls(kind, "learned") for kind in protocol.classes)
+    tests = clearly_calls, may_call_from_outside
+    return any(test(kind, "learned") for kind in protocol.classes for test in tests)
 
 
 def mentions_learned(protocol: ProtocolDefinition) -> bool:

@@ -64,6 +64,20 @@ def clearly_calls(kind: type, name: str) -> bool:
     return max(counts, default=0) > most_taken
 
 
+@code_cache(maxsize=1024)
+def may_call_from_outside(kind: type, name: str) -> bool:
+    """Return whether code outside a class calls a method of this name on what may be its node."""
+    code = own_code(kind)
+    owners = {base.__qualname__ for base in kind.__mro__}
+    helpers = {one.__qualname__ for one in code.classes if name in vars(one)}
+    for function in code.functions:
+        owner = function.__qualname__.rpartition(".")[0]
+        is_own = owner in owners or (owner in helpers and uses_own_attribute(function, name))
+        if not is_own and any(global_arguments(function, name)):
+            return calls(kind, name)
+    return False
+
+
 def _has_field(kind: type, name: str) -> bool:
     members = vars(kind)
     names = (*members, *annotated_names(kind), *members.get("__static_attributes__", ()))
