@@ -63,8 +63,7 @@ def test_almost_every_example_has_a_seed_of_its_own(scenario, monkeypatch) -> No
 
     is_safe()
 
-    # Hypothesis edits the bytes of one example in ten, which often leaves the seed as it is.
-    assert len(set(found)) >= 90
+    assert len(set(found)) >= 98
 
 
 @pytest.mark.sampled(every=2)
