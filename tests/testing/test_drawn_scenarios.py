@@ -13,6 +13,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.paxos import Leader
 from paxos_des.paxos.lease import Lease
 from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.search.fuzzing.strategies.kinds import allowed_kinds
 from paxos_des.testing import SafetyViolation, assert_histories_agree, assert_safe, runs, scenarios
 from paxos_des.testing.deadlines import has_drawn_deadline
 
@@ -97,6 +98,13 @@ def test_clients_ask_different_nodes_of_a_small_cluster_if_there_are_faults(fixe
     found = examples(scenarios(protocol=Odd, **fixed), 15)
 
     assert {len(one.roles.servers) for one in found if one.first_contact == "own"} == sizes
+
+
+def test_many_scenarios_of_a_custom_protocol_allow_all_aimed_runs_of_fuzz():
+    wanted = allowed_kinds(Scenario.named("own").replace(protocol=RAFT), "aimed")
+    found = examples(scenarios(protocol=RAFT), 36)
+
+    assert sum(allowed_kinds(one, "aimed") == wanted for one in found) >= 8
 
 
 @pytest.mark.parametrize("number", range(4))

@@ -1,11 +1,19 @@
 """An example is the outcome of a short search, which keeps the keys of the test."""
 
+from collections import Counter
+from dataclasses import replace
+from pathlib import Path
+
 import pytest
 
 from paxos_des import Scenario, simulate
+from paxos_des.checks.suite import CHECKS
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.long_pauses import LongPauses
 from paxos_des.testing.examples import Example, example_of
 
 pytestmark = pytest.mark.smoke
+RAFT = f"{Path(__file__).parents[2]}/experiments/raft/raft.py:Raft"
 DUEL = Scenario.named("duel")
 
 
@@ -50,3 +58,24 @@ def test_the_search_goes_on_from_a_broken_rule_to_a_disagreement():
     done = [simulate(one.scenario, schedule=one.overrides, checks=["agreement"]) for one in found]
 
     assert [run.verdict for run in done] == ["violated"] * 4
+
+
+def test_examples_get_the_aimed_kinds_of_fuzz_by_their_weights(monkeypatch):
+    scenario, made = Scenario.named("own").replace(protocol=RAFT), []
+    passing = CoverageGuided(scenario, CHECKS).attempt_kind("random", 0)
+
+    def attempt_kind(_search, kind, _seed):
+        made.append(kind)
+        return replace(passing, steps=1_800)
+
+    monkeypatch.setattr(CoverageGuided, "attempt_kind", attempt_kind)
+    monkeypatch.setattr(LongPauses, "is_ready", lambda _: False)
+    weights = CoverageGuided(scenario, CHECKS).ready("aimed")
+    drawn = Counter()
+    for seed in range(120):
+        example_of(scenario, seed)
+        drawn[made[-1]] += 1
+
+    assert {"takeovers", "comebacks", "old answers"} <= drawn.keys()
+    for kind, weight in weights.items():
+        assert drawn[kind] / 120 == pytest.approx(weight / sum(weights.values()), abs=0.1), kind

@@ -22,7 +22,7 @@ TESTS = """
     from paxos_des import Scenario
     from paxos_des.testing import examples, runs, strategies
 
-    examples.SEARCH_EVENTS, examples.RUNS_MIN, strategies.SHRINK_SECONDS = 1, 1, 0
+    examples.SEARCH_EVENTS, strategies.SHRINK_SECONDS = 1, 0
 
     @settings(max_examples=8, database=None)
     @given(runs(Scenario(requests=1)))
