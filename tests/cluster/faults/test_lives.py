@@ -230,3 +230,35 @@ def test_a_failure_file_may_have_lives_but_name_no_other_file(tmp_path: Path) ->
     assert Failure.load(tmp_path / "failure.json") == failure
     with pytest.raises(FailureError, match="got the file 'up"):
         Failure.load(tmp_path / "bad.json")
+
+
+DALLAS = {"node": "dallas", "time_to_failure": "exponential 700ms", "time_to_repair": "200ms"}
+REGIONAL = SCENARIO.replace(
+    latency_matrix="ibm-cloud-2024-08-25",
+    regions={"*": "Washington DC", "*-0": "Dallas"},
+    random_failures=[DALLAS],
+)
+
+
+def test_the_servers_of_a_region_fail_and_return_together() -> None:
+    events = befell(simulate(REGIONAL, seed=1), "crash", "restart")
+
+    by_node = {node: [one[:2] for one in events if one[2] == node] for _, _, node in events}
+    assert by_node.keys() == {"leader-0", "acceptor-0"}
+    assert by_node["leader-0"] == by_node["acceptor-0"]
+
+
+def test_a_node_in_a_failing_region_keeps_its_own_failures_and_both_replay() -> None:
+    def faults(*rules: dict[str, str]) -> set[Choice]:
+        return set(ends_of(simulate(REGIONAL.replace(random_failures=list(rules)), seed=1)))
+
+    both = simulate(REGIONAL.replace(random_failures=[ACCEPTORS, DALLAS]), seed=1)
+
+    assert set(ends_of(both)) == faults(ACCEPTORS) | faults(DALLAS)
+    assert simulate(both.scenario, schedule=both.schedule).digest == both.digest
+
+
+@pytest.mark.parametrize("name", ["Tokyo", "primary"])
+def test_a_region_without_servers_is_refused(name: str) -> None:
+    with pytest.raises(ScenarioError, match="random_failures"):
+        REGIONAL.replace(random_failures=[DALLAS | {"node": name}])

@@ -1,0 +1,289 @@
+"""One long run of a scenario, which shows how long its protocol takes to react to a fault.
+
+Clients may be served well while a protocol counts missed heartbeats, and only later brings in a
+spare. No pending timer shows that. So the rehearsal watches a healthy cluster, a few failures and
+their repairs for minutes each, under a light load and without message loss. The *reaction* to a
+fault ends at the last moment when some *activity* begins or ceases: a kind of message or write, a
+link, a leader, a set of voters, or requests that are late or in time.
+"""
+
+from collections import Counter
+from collections.abc import Hashable
+from dataclasses import dataclass
+
+import msgspec
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.cluster.run import require_simulated, simulate
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.vote_reports import RecordedVote
+from paxos_des.scenario.calm import fault_free
+from paxos_des.scenario.keys import CommonKeys
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.events import DurableEvent, EmitEvent, PrimaryEvent, SendEvent, TimerEvent
+from paxos_des.sweep.long_run.chain import OutageChain, Voters
+from paxos_des.sweep.long_run.slow_timers import SlowTimers, timer_family, too_slow
+from paxos_des.sweep.long_run.stage import (
+    CALM_REQUESTS,
+    CALM_US,
+    Deadline,
+    Stage,
+    Steps,
+    endless_scenario,
+    missed_share,
+)
+
+WATCH_US = 130_000_000
+"""The least time for each state, unless the horizon is longer: over twice a delay of a minute."""
+PATIENCE = 3
+"""A reaction or timer may take this many times as long."""
+STEP_US = 1_000_000
+MARGIN = 1.25
+"""Other runs may react somewhat later than this one."""
+REGULAR, SILENT_GAPS = 4, 20
+"""An activity has ceased if it has happened this often, and then not for this many usual gaps."""
+BUSY = 0.8
+"""A node is busy if it sends this share of the messages that the busiest of its group sends."""
+CHEAP_EVENTS = 60_000
+"""After the typical nodes, the others fail too, until the run has had this many events."""
+LATE, IN_TIME = "late", "in time"
+
+
+class Habits(msgspec.Struct):
+    """What a rehearsal has shown. It is plain data, because workers get it from the sweep."""
+
+    after_failure_us: int = 0  # how long the cluster may react, although it seems calm
+    after_repair_us: int = 0
+    longest_reaction_us: int = 0  # including those that clients notice
+    longest_wait_us: int = 0  # for a timer
+    routine_timers: dict[str, int] = {}  # see `SlowTimers`
+    voters: Voters | None = None  # if they never change
+    is_sometimes_late: bool = False  # even when the cluster has settled
+    doubt: str | None = None  # why the reaction may take longer
+
+
+@dataclass
+class _Activity:
+    first_us: int
+    last_us: int
+    count: int = 0
+
+
+def rehearse(scenario: Scenario, deadline_us: int) -> Habits:
+    """Return the habits of a scenario's protocol. They are the same for all seeds of a sweep."""
+    gap_us = STEP_US * scenario.clients
+    light = fault_free(endless_scenario(scenario)).derive(
+        arrivals="open",
+        arrival_rate=CommonKeys.arrival_rate,
+        interarrival_min_us=gap_us // 2,
+        interarrival_max_us=gap_us * 3 // 2,
+    )
+    rehearsals: list[_Rehearsal] = []
+
+    def direct(cluster: Cluster) -> None:
+        cluster.injector()
+        rehearsals.append(_Rehearsal(Stage(cluster, deadline_us), scenario))
+
+    with SettingsWatch(light).watching(), quiet_nodes():  # so that it gives no warnings
+        run = require_simulated(simulate(light, seed=0, record="nothing", checks=(), extend=direct))
+    habits = rehearsals[0].habits
+    if not rehearsals[0].is_finished:
+        why = run.first_violation.message if run.first_violation else "it ran out of requests"
+        habits.doubt = f"the run that watches for slow reactions ended early: {why}"
+    return habits
+
+
+def _kind_of(message: object) -> object:
+    """Return a message's class. For plain data, add what probably stands for its type."""
+    if type(message) is tuple or type(message) is list:
+        tag = message[0] if message and isinstance(message[0], str) else ""
+        return len(message), timer_family(tag)
+    if isinstance(message, dict):
+        return frozenset(timer_family(key) for key in message), str(message.get("type"))
+    return timer_family(message) if isinstance(message, str) else type(message)
+
+
+def _first_calm_us(deadlines: list[Deadline], from_us: int) -> int:
+    """Return the first time at which no request has been late for `CALM_US`."""
+    for at_us, is_missed in deadlines:
+        if is_missed and at_us < from_us + CALM_US:
+            from_us = max(from_us, at_us)
+    return from_us + CALM_US
+
+
+class _Rehearsal:
+    def __init__(self, stage: Stage, scenario: Scenario) -> None:
+        self._stage, self._env = stage, stage.env
+        self._chain = OutageChain(scenario)
+        self._clients = frozenset(scenario.client_names)
+        self._watch_us = max(WATCH_US, scenario.horizon_us)
+        self.habits = Habits(longest_wait_us=PATIENCE * self._watch_us)
+        self.is_finished = False
+        self._activities: dict[Hashable, _Activity] = {}  # of the present state
+        self._usual: set[Hashable] = set()  # those of a healthy cluster
+        self._fired: set[object] = set()
+        self._sent: Counter[NodeId | None] = Counter()
+        self._voters: set[Voters] = set()
+        self._period_us = 0  # of the slowest routine timer that has fired
+        trace = stage.cluster.trace
+        trace.send_observers.append(self._on_send)
+        trace.observers[DurableEvent].append(self._on_write)
+        trace.observe(TimerEvent, self._on_timer)
+        trace.observe(PrimaryEvent, self._on_primary)
+        trace.observe(RecordedVote, self._on_vote)
+        self._env.process(self._direct())
+
+    def _direct(self) -> Steps[None]:
+        habits, stage = self.habits, self._stage
+        yield from self._watch_healthy_cluster()
+        typical = self._typical_units()
+        for name in dict.fromkeys((*typical, *self._chain.units)):
+            if name not in typical and stage.cluster.trace.events > CHEAP_EVENTS:
+                break
+            stage.fail(self._chain.units[name])
+            reaction_us = yield from self._watch()
+            habits.after_failure_us = max(habits.after_failure_us, reaction_us)
+            stage.repair(self._chain.units[name])
+            reaction_us = yield from self._watch()
+            habits.after_repair_us = max(habits.after_repair_us, reaction_us)
+            if missed_share(stage.deadlines[-CALM_REQUESTS:]) == 1:  # it has not recovered
+                break
+        if len(self._voters) == 1:
+            habits.voters = self._voters.pop()
+        yield from self._watch_lost_quorum()
+        self.is_finished = True
+        self._env.stop()
+
+    def _watch_healthy_cluster(self) -> Steps[None]:
+        """Note the usual activities, and the timers that fire or are never reset."""
+        timers, lengths_us = SlowTimers(self._stage.cluster, {}), Counter[str]()
+        self._activities.clear()
+        self._fired.clear()
+        steps, at_half_time = self._watch_us // STEP_US, set[int]()
+        for step in range(steps):
+            yield self._env.timeout(STEP_US)
+            timers.look()
+            for pending in timers.pending.values():
+                family = timer_family(pending.timer)
+                lengths_us[family] = max(lengths_us[family], pending.length_us)
+            if step == steps // 2:
+                at_half_time = set(timers.pending)
+        fired = {timer_family(timer) for timer in self._fired}
+        lingering = {
+            timer_family(pending.timer)
+            for number, pending in timers.pending.items()
+            if number in at_half_time
+        }
+        self.habits.routine_timers = {family: lengths_us[family] for family in fired | lingering}
+        self._period_us = max((lengths_us[family] for family in fired), default=0)
+        self.habits.is_sometimes_late = any(one.is_missed for one in self._stage.deadlines)
+        self._usual = set(self._activities)
+
+    def _typical_units(self) -> list[str]:
+        """Return the leader, and the first busy node of each group, which is no idle spare. A node
+        that cannot fail by itself is replaced by its region.
+        """
+        leader, chosen = self._stage.leader, []
+        for members in ((leader,), *self._stage.cluster.scenario.groups.values()):
+            others = [node for node in members if node != leader] or members
+            most = max(self._sent[node] for node in others)
+            busy = [node for node in others if self._sent[node] >= BUSY * most]
+            units = self._chain.units.values()
+            chosen += [unit.name for node in busy for unit in units if node in unit.nodes][:1]
+        return chosen
+
+    def _watch_lost_quorum(self) -> Steps[None]:
+        """Look for a back-off without a limit, which would prolong a long outage."""
+        chain = self._chain
+        lost = [down for down in chain.shares if not chain.kind(down).has_quorum]
+        if lost:
+            for name in sorted(max(lost, key=chain.shares.__getitem__)):
+                self._stage.fail(chain.units[name])
+            yield from self._watch(only_timers=True)
+
+    def _watch(self, *, only_timers: bool = False) -> Steps[int]:
+        """Wait until the cluster has reacted to a fault. Return how long that may take, or 0 if it
+        is over by the time that clients find the cluster calm.
+        """
+        env, habits, deadlines = self._env, self.habits, self._stage.deadlines
+        began_us, first = env.now, len(deadlines)
+        seen, reaction_us, timers = first, 0, SlowTimers(self._stage.cluster, habits.routine_timers)
+        self._activities.clear()
+        end_us = began_us + self._watch_us
+        if only_timers:  # a back-off is pending by then, and waiting requests are expensive
+            end_us = began_us + self._watch_us // SILENT_GAPS
+        while env.now < end_us and habits.doubt is None:
+            yield env.timeout(STEP_US)
+            for at_us, is_missed in deadlines[seen:]:
+                self._note(LATE if is_missed else IN_TIME, at_us)
+            seen = len(deadlines)
+            timers.look()
+            if env.now < end_us:
+                continue
+            if not only_timers:
+                reaction_us = self._last_change_us(began_us) - began_us
+                end_us = began_us + 2 * reaction_us
+            if reaction_us > habits.longest_wait_us:
+                habits.doubt = "the cluster keeps changing long after a fault (raise horizon)"
+            elif (timer := timers.last_awaited()) is not None:
+                # Its effects may follow some time after it.
+                end_us = max(end_us, timer.due_us + self._watch_us // SILENT_GAPS)
+                if timer.due_us - began_us > habits.longest_wait_us:
+                    habits.doubt = too_slow(timer)
+        settled = deadlines[(first + seen) // 2 :]
+        if settled and not only_timers and 0 < missed_share(settled) < 1:
+            habits.is_sometimes_late = True
+        # A reaction that waits for a periodic timer may come up to one period later.
+        longest_us = round(MARGIN * reaction_us) + min(self._period_us, reaction_us)
+        habits.longest_reaction_us = max(habits.longest_reaction_us, longest_us)
+        calm_us = _first_calm_us(deadlines[first:], began_us + self._stage.deadline_us)
+        return longest_us if began_us + reaction_us + STEP_US > calm_us else 0
+
+    def _last_change_us(self, began_us: int) -> int:
+        times_us = [began_us]
+        for name, activity in self._activities.items():
+            is_noise = name == LATE and self.habits.is_sometimes_late
+            if name not in self._usual and not is_noise:
+                times_us.append(activity.first_us)
+            gap_us = max((activity.last_us - began_us) / activity.count, STEP_US)
+            if (
+                activity.count >= REGULAR
+                and self._env.now - activity.last_us > SILENT_GAPS * gap_us
+            ):
+                times_us.append(activity.last_us)
+        return max(times_us)
+
+    def _note(self, name: Hashable, at_us: int) -> None:
+        activity = self._activities.get(name)
+        if activity is None:
+            activity = self._activities[name] = _Activity(at_us, at_us)
+        activity.last_us = at_us
+        activity.count += 1
+
+    def _on_send(self, entry: SendEvent) -> None:
+        if entry.node in self._clients:
+            return
+        self._sent[entry.node] += 1
+        self._note(("message", _kind_of(entry.message)), entry.time_us)
+        for target in entry.to:
+            if target not in self._clients:
+                self._note(("link", entry.node, target), entry.time_us)
+
+    def _on_write(self, entry: DurableEvent) -> None:
+        if entry.node not in self._clients:
+            self._note(("write", timer_family(entry.item)), entry.time_us)
+
+    def _on_timer(self, entry: TimerEvent) -> None:
+        if not self._usual and entry.node not in self._clients:
+            self._fired.add(entry.timer)
+
+    def _on_primary(self, entry: PrimaryEvent) -> None:
+        self._note(("leader", entry.node, entry.primary), entry.time_us)
+
+    def _on_vote(self, entry: EmitEvent) -> None:
+        if (names := entry.what.voters) is not None:
+            voters = Voters(tuple(sorted(names)), entry.what.quorum or len(names) // 2 + 1)
+            self._voters.add(voters)
+            self._note(voters, entry.time_us)
