@@ -54,7 +54,7 @@ from paxos_des.sweep.figures.panel import (
     with_cluster_names,
 )
 from paxos_des.sweep.intervals import check_columns
-from paxos_des.sweep.long_run.averages import has_long_run
+from paxos_des.sweep.long_run.point_estimate import has_long_run
 from paxos_des.sweep.measured_time import measured_time
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.overload import QUEUE_GROWS

@@ -50,7 +50,11 @@ class Ledger:
         return parts
 
     def _base(self, kind: StateKind) -> float:
-        return self.bases.get(kind, self.background if kind.has_quorum else 1.0)
+        """Return a kind's own base, or else a guess. A declared quorum may not really be needed."""
+        if kind in self.bases or kind.has_quorum:
+            return self.bases.get(kind, self.background)
+        alike = (base for other, base in self.bases.items() if other.lacking == kind.lacking)
+        return next(alike, 1.0)
 
     def _add_lasting(
         self, parts: dict[str, float], kind: StateKind, late: float, share: float

@@ -23,13 +23,13 @@ from paxos_des.scenario.calm import fault_free
 from paxos_des.scenario.keys import CommonKeys
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import DurableEvent, EmitEvent, PrimaryEvent, SendEvent, TimerEvent
+from paxos_des.sweep.long_run.awaited_timers import SlowTimers, timer_family, too_slow
 from paxos_des.sweep.long_run.chain import OutageChain, Voters
-from paxos_des.sweep.long_run.slow_timers import SlowTimers, timer_family, too_slow
 from paxos_des.sweep.long_run.stage import (
     CALM_REQUESTS,
     CALM_US,
     Deadline,
-    Stage,
+    OutageStage,
     Steps,
     endless_scenario,
     missed_share,
@@ -84,7 +84,7 @@ def rehearse(scenario: Scenario, deadline_us: int) -> Habits:
 
     def direct(cluster: Cluster) -> None:
         cluster.injector()
-        rehearsals.append(_Rehearsal(Stage(cluster, deadline_us), scenario))
+        rehearsals.append(_Rehearsal(OutageStage(cluster, deadline_us), scenario))
 
     with SettingsWatch(light).watching(), quiet_nodes():  # so that it gives no warnings
         run = require_simulated(simulate(light, seed=0, record="nothing", checks=(), extend=direct))
@@ -114,7 +114,7 @@ def _first_calm_us(deadlines: list[Deadline], from_us: int) -> int:
 
 
 class _Rehearsal:
-    def __init__(self, stage: Stage, scenario: Scenario) -> None:
+    def __init__(self, stage: OutageStage, scenario: Scenario) -> None:
         self._stage, self._env = stage, stage.env
         self._chain = OutageChain(scenario)
         self._clients = frozenset(scenario.client_names)

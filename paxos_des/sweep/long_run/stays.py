@@ -6,19 +6,19 @@ once the cluster is calm or stalled, the rest of the stay is assumed to be the s
 
 from dataclasses import dataclass
 from math import ceil, inf
-from random import Random
 
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.delays import Delay, quantile_function, range_of
+from paxos_des.sim.delays import Delay, range_of
 from paxos_des.sweep.long_run.assumptions import is_memoryless
+from paxos_des.sweep.long_run.awaited_timers import SlowTimers, too_slow
 from paxos_des.sweep.long_run.chain import Down, OutageChain, mean_of_delay
+from paxos_des.sweep.long_run.draws import OutageDraws
 from paxos_des.sweep.long_run.rehearsal import Habits
-from paxos_des.sweep.long_run.slow_timers import SlowTimers, too_slow
 from paxos_des.sweep.long_run.stage import (
     CALM_REQUESTS,
     CALM_US,
     Deadline,
-    Stage,
+    OutageStage,
     Steps,
     missed_share,
 )
@@ -72,8 +72,10 @@ class StayWatcher:
         Why some stay was skipped too early.
     """
 
-    def __init__(self, stage: Stage, chain: OutageChain, habits: Habits, random: Random) -> None:
-        self._stage, self._chain, self._habits, self._random = stage, chain, habits, random
+    def __init__(
+        self, stage: OutageStage, chain: OutageChain, habits: Habits, draws: OutageDraws
+    ) -> None:
+        self._stage, self._chain, self._habits, self._draws = stage, chain, habits, draws
         self._env = stage.env
         self.background, self.background_requests = 0.0, 0
         self.doubt = habits.doubt
@@ -110,8 +112,8 @@ class StayWatcher:
             (name,) = stay.down
             repair = chain.units[name].rule.time_to_repair
             if not is_memoryless(repair) and mean_of_delay(repair) < LONG_STAY * STALL_US:
-                return quantile_function(repair).sample(self._random.getrandbits(64)), True
-        return self._random.expovariate(chain.exit_rate(stay.down)), False
+                return self._draws.time_us(repair), True
+        return self._draws.wait_us(chain.exit_rate(stay.down)), False
 
     def _await_steady_state(self, stay: Stay, due_us: float) -> Steps[float | None]:
         """Return the share of late requests from now on, or None if the stay is over."""
@@ -122,7 +124,7 @@ class StayWatcher:
             reaction_us = 0
         timers = SlowTimers(self._stage.cluster, habits.routine_timers)
         while True:
-            yield env.timeout(max(ceil(min(self._random.random() * STEP_US, due_us - env.now)), 1))
+            yield env.timeout(max(ceil(min(self._draws.fraction() * STEP_US, due_us - env.now)), 1))
             if env.now >= due_us:
                 return None
             if env.now < began_us:
@@ -179,5 +181,5 @@ class StayWatcher:
         deadlines = self._stage.deadlines
         first = len(deadlines)
         while len(deadlines) < first + requests:
-            yield self._env.timeout(ceil(self._random.random() * STEP_US))
+            yield self._env.timeout(ceil(self._draws.fraction() * STEP_US))
         return deadlines[first:]

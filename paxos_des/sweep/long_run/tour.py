@@ -5,15 +5,11 @@ a kind of their own. All other kinds follow, in the order of their shares of tim
 After its peak, an outage takes its natural course.
 """
 
-from bisect import bisect_right
-from collections.abc import Mapping
-from itertools import accumulate
-from random import Random
-
 from paxos_des.sweep.long_run.chain import ALL_UP, Down, OutageChain, StateKind
 from paxos_des.sweep.long_run.columns import YEAR_US
+from paxos_des.sweep.long_run.draws import OutageDraws, choice_at
 from paxos_des.sweep.long_run.estimate import Ledger
-from paxos_des.sweep.long_run.stage import CALM_US, Stage, Steps
+from paxos_des.sweep.long_run.stage import CALM_US, OutageStage, Steps
 from paxos_des.sweep.long_run.stays import Stay, StayWatcher
 
 ROUNDS = 2
@@ -27,7 +23,6 @@ ALWAYS_STAGED = 0.5
 staged in fewer runs, and weigh more there (Russian roulette)."""
 UNNOTICED_SHARE = 10_000 / YEAR_US
 """A smaller estimate counts as this much: 10 ms a year."""
-GOLDEN_RATIO = 0.6180339887498949
 
 
 class Tour:
@@ -42,10 +37,15 @@ class Tour:
     """
 
     def __init__(
-        self, stage: Stage, chain: OutageChain, watcher: StayWatcher, ledger: Ledger, seed: int
+        self,
+        stage: OutageStage,
+        chain: OutageChain,
+        watcher: StayWatcher,
+        ledger: Ledger,
+        draws: OutageDraws,
     ) -> None:
         self.stage, self._chain, self.watcher, self.ledger = stage, chain, watcher, ledger
-        self._seed, self._random = seed, Random(f"tour {seed}")  # noqa: S311 - no secret
+        self._draws = draws
         self._singles = {
             down: chain.peak_rate(down)
             for kind, states in chain.states.items()
@@ -84,7 +84,9 @@ class Tour:
             for kind in filter(_is_minor, self._chain.states):
                 states = [down for down in self._chain.states[kind] if down not in of_leader]
                 if others := {down: self._singles[down] for down in states}:
-                    yield from self._outage(self._draw(others), sum(others.values()) / ROUNDS)
+                    yield from self._outage(
+                        self._draws.weighted(others), sum(others.values()) / ROUNDS
+                    )
 
     def _singles_of(self, node: str | None) -> dict[Down, float]:
         """Return the rates of the minor outages that hit a node."""
@@ -93,7 +95,7 @@ class Tour:
 
     def _make_history(self, terms: list[int], top: float) -> Steps[None]:
         """Fail some leaders without measuring, so that any node may lead, as after years."""
-        steps = self._random.randint(1, sum(terms))
+        steps = self._draws.count(sum(terms))
         if max(terms) > 1:
             steps += sum(terms)
         stays_max = 2 * HISTORY_FAILURES * len(terms)
@@ -105,9 +107,9 @@ class Tour:
         """Take a step that stands for a share of all time."""
         peaks = self._singles_of(self.stage.leader)
         rate = share * max(top, sum(peaks.values()))  # the lead may have passed to another group
-        if self._random.random() * top < sum(peaks.values()):
+        if self._draws.fraction() * top < sum(peaks.values()):
             is_named = self.stage.has_named_leader
-            stay = yield from self._outage(self._draw(peaks), rate)
+            stay = yield from self._outage(self._draws.weighted(peaks), rate)
             if stay is not None and rate and is_named and stay.skipped_late != 1:
                 self.late_in_failovers.append(stay.late)
 
@@ -121,17 +123,17 @@ class Tour:
         for kind in sorted(kinds, key=lambda kind: -stakes[kind]):
             estimate = max(sum(self.ledger.parts().values()), UNNOTICED_SHARE)
             chance = min(stakes[kind] / (ALWAYS_STAGED * estimate), 1)
-            if (point := self._even_point(kind)) < chance:
+            if (point := self._draws.even_fraction(repr(kind))) < chance:
                 yield from self._major_outage(kind, point / chance, chance)
 
     def _major_outage(self, kind: StateKind, point: float, chance: float) -> Steps[None]:
         """Choose the peak by its share of time, so that its lateness is a fair base for its kind.
         `point` is uniform from 0 to 1, and `chance` the probability that the kind is staged.
         """
-        chain, states = self._chain, self._chain.states[kind]
-        ends = list(accumulate(chain.before_repair[down] for down in states))
-        peak = states[bisect_right(ends, point * ends[-1], hi=len(ends) - 1)]
-        rate = chain.peak_rate(peak) * ends[-1] / chain.before_repair[peak] / chance
+        chain = self._chain
+        shares = {down: chain.before_repair[down] for down in chain.states[kind]}
+        peak = choice_at(point, shares)
+        rate = chain.peak_rate(peak) * sum(shares.values()) / shares[peak] / chance
         sets_base = chance == 1 and self.watcher.is_long(peak)
         stay = yield from self._outage(peak, rate, may_be_cut=not sets_base)
         if sets_base and stay is not None and stay.skipped_late is not None:
@@ -148,13 +150,13 @@ class Tour:
             at_peak = yield from self._change(
                 name, down, rate, may_be_cut=may_be_cut or down < peak
             )
-        name = self._draw({name: chain.repair_rates[name] for name in sorted(peak)})
+        name = self._draws.weighted({name: chain.repair_rates[name] for name in sorted(peak)})
         while True:
             down ^= {name}
             last = yield from self._change(name, down, rate)
             if not down:
                 break
-            name = self._draw(chain.next_changes(down))
+            name = self._draws.weighted(chain.next_changes(down))
         if last.skipped_late != self.watcher.background:
             self._note_lasting_harm(peak, self.ledger.stays[first:])
         return at_peak
@@ -174,7 +176,7 @@ class Tour:
         """Draw the order in which the units of a peak fail, from the last to the first."""
         order: list[str] = []
         while rest := peak.difference(order):
-            order.insert(0, self._draw(self._chain.last_failures(rest)))
+            order.insert(0, self._draws.weighted(self._chain.last_failures(rest)))
         return order
 
     def _change(
@@ -189,14 +191,6 @@ class Tour:
         yield from self.watcher.watch(stay, may_be_cut=may_be_cut)
         self.ledger.stays.append(stay)
         return stay
-
-    def _draw[T](self, weights: Mapping[T, float]) -> T:
-        return self._random.choices([*weights], [*weights.values()])[0]
-
-    def _even_point(self, kind: StateKind) -> float:
-        """Return a number from 0 to 1. Consecutive seeds cover that range evenly (Weyl, 1916)."""
-        offset = Random(repr(kind)).random()  # noqa: S311 - no secret
-        return (offset + self._seed % 2**32 * GOLDEN_RATIO) % 1
 
 
 def _is_minor(kind: StateKind) -> bool:
