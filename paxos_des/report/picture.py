@@ -11,6 +11,9 @@ from paxos_des.report.explanation.steps_chart import StepsChart
 from paxos_des.report.run_overview import Overview
 from paxos_des.scenario.own_protocol import short_name
 
+_DEFAULT_SCENARIOS = "own", "lasting"
+"""The tools choose these for a custom protocol, so their names tell its author nothing."""
+
 
 class Picture(str):
     """The text of an SVG file, which a notebook shows as a picture."""
@@ -36,7 +39,11 @@ class Picture(str):
 def title_of(run: Run, protocol: str | None = None) -> str:
     seed = "" if run.seed is None else f", seed {run.seed}"
     protocol = short_name(protocol or run.scenario.protocol).rpartition("/")[2]
-    return f"{run.scenario.name}, protocol {protocol}{seed}"
+    if run.scenario.name not in _DEFAULT_SCENARIOS:
+        return f"{run.scenario.name}, protocol {protocol}{seed}"
+    nemesis, faults = run.scenario.nemesis, run.scenario.faults
+    is_permanent = (nemesis and nemesis.leaves) or any(one.kind == "leave" for one in faults)
+    return f"Protocol {protocol}{', with permanent faults' if is_permanent else ''}{seed}"
 
 
 def picture_of(

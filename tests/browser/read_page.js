@@ -12,7 +12,6 @@
     const said = (content.title || content.textContent).replace(/^(vote|learned|lost): /, "");
     return (content.classList.contains("lost") ? "lost: " : "") + said;
   };
-  document.querySelector("#diagram").scrollIntoView({ block: "end" });
   const top = Math.max(0, document.querySelector("#lanes").getBoundingClientRect().bottom);
   const bottom = document.querySelector("#diagram").getBoundingClientRect().bottom;
   return JSON.stringify({

@@ -1,4 +1,5 @@
-// Returns what each panel of a run page says about the current event. It reads only the document.
+// Returns what each panel of a run page says about the current event. Except for `slotsOfSummary`,
+// it reads only the document.
 () => {
   const one = (selector) => document.querySelector(selector);
   const all = (selector) => [...document.querySelectorAll(selector)];
@@ -23,8 +24,9 @@
     stateTitle: text("#state-title"),
     acting: one("#lanes .acting")?.title ?? null,
     states: all("#lanes > div").map((state) => state.textContent),
-    table: text("#table"),
+    table: text("#table") && text("#table-title") + text("#table"),
     slot: one("#slot").value,
+    slotsOfSummary: run.ofFocus.has(view.event) ? [run.focus] : [],
     filter: one("#mode").value,
     list: one("#choose-steps").value,
     item: text("#steps .here"),

@@ -4,6 +4,7 @@ from functools import cache
 from typing import Any
 
 from pages import ROOT
+from report.shrunk_runs import buggy_keys
 from sizes import sized
 
 from paxos_des import Scenario, simulate
@@ -34,6 +35,14 @@ def of_preset(name: str, seed: int = 1, **keys: Any) -> Run:  # noqa: ANN401 - o
 def of_mutant(name: str) -> Run:
     """Replay the saved failure of a mutant."""
     return Failure.load(schedule_path(name)).replay()
+
+
+@cache
+def of_starter(acceptors: int, requests: int = 1) -> Run:
+    """Simulate the starter with one leader and no faults, where its planted bug is harmless."""
+    keys = buggy_keys("starter-lowest-vote") | {"nemesis": "none", "requests": requests}
+    scenario = Scenario(**keys).replace(nodes={"acceptor": acceptors, "leader": 1})
+    return simulate(scenario, schedule=())
 
 
 @cache

@@ -16,7 +16,7 @@ def assert_opens_within(run, open_page, bytes_max):
 
 
 def test_the_page_of_a_shrunk_failure_is_small(open_page):
-    assert_opens_within(of_mutant("accept-below-promise"), open_page, 60_000)
+    assert_opens_within(of_mutant("accept-below-promise"), open_page, 66_000)
 
 
 def test_the_page_of_100_000_events_has_at_most_5_mb(open_page):

@@ -84,7 +84,7 @@ def test_hostile_text_is_shown_as_text(name: str, open_page: Callable[..., Page]
 
     assert page.title().startswith(" ".join(text.split()))
     visible = text.replace("\u202e", r"\u202e").replace("\u2067", r"\u2067")
-    for part in ("h1", "#now", "#lanes", "#table", "#steps", "#rows"):
+    for part in ("h1", "#now", "#lanes", "#votes", "#steps", "#rows"):
         said = printable(text) if part in ("#now", "#lanes") else visible  # these are quoted
         assert said in (page.locator(part).text_content() or ""), part
     assert page.evaluate(IS_ISOLATED, visible) == []

@@ -58,7 +58,7 @@ def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> 
     names = names_by_tab(page)
 
     assert len([name for name in names if name.startswith("words")]) == folds > 0
-    assert len(names) == folds + others + len(["waits", "diagram"])
+    assert len(names) == folds + others + page.locator("[tabindex='0']:visible").count()
 
 
 def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
@@ -96,12 +96,12 @@ def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
 def test_a_slot_is_chosen_by_its_number(open_page: Callable[..., Page]) -> None:
     page = open_page(cached_page_of(of_preset("lossy")))
 
-    focus(page, "slot")
+    focus(page, "slot: ")
     page.keyboard.press("Control+A")
     page.keyboard.type("17")
     page.keyboard.press("Enter")
 
-    assert "Slot 17," in page.locator("caption").inner_text()
+    assert "Slot 17," in page.inner_text("#table-title")
 
 
 def test_keys_move_through_the_run(open_page: Callable[..., Page]) -> None:
@@ -129,8 +129,9 @@ def test_space_plays_up_to_the_last_event_and_stops(open_page: Callable[..., Pag
     assert page.evaluate("view.event") == page.evaluate("run.size") - 1
 
 
-def test_an_arrow_key_brings_the_diagram_into_the_window(open_page):
-    page = open_page(cached_page_of(of_raft()))
+@pytest.mark.parametrize(("width", "height"), [(390, 800), (960, 480)], ids=["phone", "zoom"])
+def test_an_arrow_key_brings_the_diagram_into_a_small_window(width, height, open_page):
+    page = open_page(cached_page_of(of_raft()), viewport={"width": width, "height": height})
     is_below = "document.getElementById('diagram').getBoundingClientRect().bottom > innerHeight + 1"
     assert page.evaluate(is_below)
 
@@ -158,6 +159,7 @@ def test_keys_keep_their_meaning_after_a_click(open_page):
     page.keyboard.press("Space")
     expect(page.locator("#play")).to_have_text("Stop")
 
+    page.locator("#whole summary").click()
     page.locator("#charts [data-axis]").click()
     page.keyboard.press("Enter")
     expect(page.locator("#debugger")).to_be_visible()
@@ -171,5 +173,5 @@ def test_a_slot_that_does_not_exist_is_named(open_page):
     expect(page.locator("#no-slot")).to_contain_text("9999")
 
     page.locator("#map i").nth(3).click()
-    expect(page.locator("caption")).to_contain_text("Slot 3,")
+    expect(page.locator("#table-title")).to_contain_text("Slot 3,")
     expect(page.locator("#no-slot")).to_be_empty()

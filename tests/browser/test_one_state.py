@@ -26,6 +26,7 @@ RUNS = {
 LOOKS = (
     {"viewport": {"width": 1440, "height": 800}},
     {"viewport": {"width": 700, "height": 800}, "color_scheme": "dark"},
+    {"viewport": {"width": 600, "height": 800}},  # the window scrolls
 )
 KEYS = ("ArrowRight", "ArrowRight", "ArrowLeft", "ArrowDown", "Home", "End", "Escape")
 BUTTONS = "#first, #back, #next, #first-broken"
@@ -56,6 +57,7 @@ def test_random_clicks_and_keys_leave_all_panels_on_the_event_of_the_url(
     look = LOOKS[(list(RUNS).index(name) + seed) % len(LOOKS)]
     page = open_page(cached_page_of(run), **look)
     page.keyboard.press("End")
+    page.evaluate("byId('whole').open = true")
     done, urls = [], set()
     with window.browser.new_context(**look) as context:
         tab = context.new_page()
@@ -65,8 +67,6 @@ def test_random_clicks_and_keys_leave_all_panels_on_the_event_of_the_url(
             done.append(act(page, dice))
             shown = page.evaluate(READ)
             out_of_sight = shown.pop("outOfSight")
-            if done[-1] == BUTTONS:  # they stay under the pointer, even if an open step does not
-                out_of_sight = [one for one in out_of_sight if one != "#close"]
             has_moved = parts_of(before)["event"] != parts_of(shown["url"])["event"]
             is_back_at_link = "run" in parts_of(before) and "run" not in parts_of(shown["url"])
             assert is_back_at_link or not (has_moved and out_of_sight), (done, out_of_sight)
@@ -135,7 +135,7 @@ def assert_event_of_story(shown, url, node, story):
     assert (time_us(shown["now"]), node) == (row.at_us, row.node)
     slots = [str(slot) for slot, rows in story.slots.items() if number in rows]
     if len(slots) == 1 and not any(number in rows for rows in story.elections.values()):
-        assert [url["slot"]] == slots
+        assert url["slot"] in (*slots, *shown["slotsOfSummary"])
     if step := int(url.get("step", 0)):
         call = story.recorder.calls[step - 1]
         assert shown["code"].startswith(f"#{step} ")

@@ -1,11 +1,9 @@
 """What a reader sees and hits with the pointer: buttons, wide diagrams, and a client's wait."""
 
 import pytest
-from browser.runs import cached_page_of
+from browser.runs import cached_page_of, of_starter
 from playwright.sync_api import expect
-from report.shrunk_runs import buggy_keys, shrunk_run
-
-from paxos_des import Scenario, simulate
+from report.shrunk_runs import shrunk_run
 
 pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("fixed bug")]
 
@@ -13,21 +11,16 @@ LEFT_EDGES = """() => [...document.querySelectorAll("#lanes .acting b, .row.here
   .map((one) => one.getBoundingClientRect().left - byId("diagram").getBoundingClientRect().left)"""  # noqa: E501 - JavaScript
 
 
-def of_starter(acceptors):
-    keys = buggy_keys("starter-lowest-vote") | {"nemesis": "none", "requests": 1}
-    scenario = Scenario(**keys).replace(nodes={"acceptor": acceptors, "leader": 1})
-    return simulate(scenario, schedule=())
-
-
-@pytest.mark.parametrize("width", [1280, 700])
+@pytest.mark.parametrize("width", [1280, 700, 390])
 def test_the_buttons_stay_under_the_pointer(width, open_page):
     page = open_page(cached_page_of(of_starter(3)), viewport={"width": width, "height": 800})
-    page.locator("#back").scroll_into_view_if_needed()
+    page.locator("#back").evaluate("button => button.parentElement.scrollIntoView(false)")
     place = page.locator("#back").bounding_box()
 
     for name in ("back", "back", "next", "first", "play"):
         page.locator(f"#{name}").click()
         assert page.locator("#back").bounding_box() == pytest.approx(place, abs=1)
+        expect(page.locator("#rows .here")).to_be_in_viewport()
 
 
 def test_names_and_times_stay_in_view_if_the_lanes_do_not_fit(open_page):

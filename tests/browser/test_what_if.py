@@ -12,10 +12,10 @@ from paxos_des.cluster.faults.fault_injector import injection
 
 pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("main use")]
 
-LOOKS = [{"viewport": {"width": width, "height": 800}} for width in (1440, 700)]
+LOOKS = [{"viewport": {"width": width, "height": 800}} for width in (1440, 700, 390)]
 
 
-@pytest.mark.parametrize("look", LOOKS, ids=["wide", "narrow"])
+@pytest.mark.parametrize("look", LOOKS, ids=["wide", "narrow", "phone"])
 def test_both_ways_back_return_to_the_link_and_to_the_open_step(look, open_page):
     page = open_page(cached_page_of(of_mutant("volatile-promise")), **look)
     page.locator("#steps .call .step").last.click()

@@ -67,7 +67,7 @@ def test_a_failure_of_liveness_says_who_waits() -> None:
 
     at = f"At {format_duration(story.run.first_violation.time_us)}"
     assert f"{at}, leader-0: primary; prepares (1, 0): 3 promises" in waiting
-    assert f"{at}, client-0: waits for leader-0: client-0 #0 put x 0" in waiting
+    assert f"{at}, client-0: last asked leader-0 for client-0 #0 put x 0" in waiting
 
 
 def test_a_vote_that_a_crash_destroyed_is_marked() -> None:

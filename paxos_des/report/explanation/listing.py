@@ -31,7 +31,7 @@ from paxos_des.report.steps.handler_calls import (
     TimerSetting,
 )
 from paxos_des.report.steps.lookups import StatePlace
-from paxos_des.report.steps.statements import Function, Statement
+from paxos_des.report.steps.statements import Function
 from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
 from paxos_des.report.timeline import describe_entry
 from paxos_des.report.value_text import WHOLE, packed
@@ -59,7 +59,7 @@ class Row(Struct, frozen=True):
     notes: Sequence[Note] = ()
     depth: int = 0
     number: int | None = None  # in the file
-    statement: Statement | None = None
+    line: RanLine | None = None
 
 
 @dataclass(frozen=True)
@@ -410,7 +410,7 @@ class _Source:
         numbers = _numbers_of(line)
         yield from self.unused_before(numbers[0])
         for number in numbers:
-            yield self._row(number, notes if number == numbers[-1] else [], line.statement)
+            yield self._row(number, notes if number == numbers[-1] else [], line)
 
     def unused_before(self, end: int) -> Iterator[Row]:
         for number in range(self._next, end):
@@ -418,7 +418,7 @@ class _Source:
                 yield self._row(number, [], None)
         self._next = max(self._next, end)
 
-    def _row(self, number: int, notes: list[Note], ran: Statement | None) -> Row:
+    def _row(self, number: int, notes: list[Note], ran: RanLine | None) -> Row:
         text = self._function.source[number - 1].expandtabs(4).rstrip()
         text = text[min(self._indent, _indent_of(text)) :]
         return Row("code" if ran else "unused", (text,), notes, self._depth, number, ran)

@@ -1,6 +1,8 @@
 // The buttons, dropdowns and keys, and the start of the page.
 
 const PLAY_MS = 700;
+const LOW_WINDOW = 680; // pixels; a lower window has no room for the timeline
+const HIGH_WINDOW = 1350; // this one has room for it below a counterexample
 
 let playTimer = null;
 
@@ -26,23 +28,16 @@ function stepBy(by) {
   go({ event, unfolded: isExtra ? [...view.unfolded, [view.event, view.event]] : view.unfolded }, "replaceState");
 }
 
-/** Change the view, and keep the buttons under the pointer for the next click. */
-function inPlace(change) {
-  const topOfButtons = () => byId("controls").getBoundingClientRect().top;
-  const before = topOfButtons();
-  change();
-  scrollBy(0, topOfButtons() - before);
-}
-
 /** Take a step and schedule the next one, which any change of the view cancels. */
-function play(perform) {
+function play() {
   const isAtEnd = () => view.event === events.at(-1);
-  perform(() => (isAtEnd() ? go({ event: 0 }) : stepBy(1)));
-  playTimer = setTimeout(isAtEnd() ? stopPlaying : play, PLAY_MS, perform);
+  if (isAtEnd()) go({ event: 0 });
+  else stepBy(1);
+  playTimer = setTimeout(isAtEnd() ? stopPlaying : play, PLAY_MS);
   byId("play").textContent = "Stop";
 }
 
-const playOrStop = (perform = (change) => change()) => (playTimer === null ? play(perform) : stopPlaying());
+const playOrStop = () => (playTimer === null ? play() : stopPlaying());
 
 const KEYS = {
   ArrowRight: () => stepBy(1), ArrowDown: () => stepBy(1), ArrowLeft: () => stepBy(-1), ArrowUp: () => stepBy(-1),
@@ -74,12 +69,25 @@ function connectDropdown(select, change) {
   };
 }
 
+/** Ignore the second half of a double click if the first half has put something else under the pointer. */
+function ignoreStrayClicks() {
+  let first = null;
+  const ignoreIfStray = (event) => {
+    if (event.detail < 2) first = event.target;
+    if (event.target === first) return;
+    event.preventDefault();
+    event.stopPropagation();
+  };
+  for (const type of ["mousedown", "click"]) addEventListener(type, ignoreIfStray, { capture: true });
+}
+
 function connectControls() {
-  byId("first").onclick = () => inPlace(KEYS.Home);
-  byId("back").onclick = () => inPlace(KEYS.ArrowLeft);
-  byId("next").onclick = () => inPlace(KEYS.ArrowRight);
+  ignoreStrayClicks();
+  byId("first").onclick = KEYS.Home;
+  byId("back").onclick = KEYS.ArrowLeft;
+  byId("next").onclick = KEYS.ArrowRight;
   byId("close").onclick = KEYS.Escape;
-  byId("play").onclick = () => playOrStop(inPlace);
+  byId("play").onclick = playOrStop;
   byId("first-broken").onclick = () => go({ event: run.first[0], slot: run.focus });
   byId("original").onclick = () => go(departure.view);
   document.onclick = ({ detail: clicks }) => { // or the space bar would press the button again
@@ -92,6 +100,7 @@ function connectControls() {
   document.onkeydown = onKey;
   addEventListener("popstate", () => go(readUrl(), "replaceState"));
   addEventListener("resize", draw);
+  byId("whole").ontoggle = draw;
   addEventListener("beforeprint", () => layOut(events.length <= MANY_ROWS));
   addEventListener("afterprint", () => layOut());
 }
@@ -101,7 +110,10 @@ function start(data) {
   connectControls();
   history.scrollRestoration = "manual"; // `go` scrolls to the event
   // Without a counterexample, the timeline is the best place to start.
-  if (!page.runs[0].summary) document.querySelector("main").before(byId("whole"));
+  const startsWithTimeline = !page.runs[0].summary;
+  if (startsWithTimeline) document.querySelector("main").before(byId("whole"));
+  const isFitted = getComputedStyle(document.body).display === "grid"; // or else the window scrolls
+  byId("whole").open = !isFitted || innerHeight >= (startsWithTimeline ? LOW_WINDOW : HIGH_WINDOW);
   byId("no-what-if").textContent = page.note;
   const hasCode = page.steps.rows.length > 0; // a recorded run has no steps
   byId("sharing").hidden = byId("hint").hidden = !hasCode;
@@ -109,9 +121,12 @@ function start(data) {
     Object.entries(page.signs).filter(([sign]) => isLetter(sign)).map((one) => one.join(" ")).join(" · ");
   document.body.classList.toggle("without-slots", page.runs[0].focus === null);
   document.body.classList.toggle("attributes", page.attributes);
-  const isLink = location.hash !== "";
-  go(readUrl(), "replaceState");
-  if (!isLink) scrollTo(0, 0);
-  if (!isLink && run.summary) byId("steps").scrollTop = 0;
+  document.body.classList.toggle("many-voters", tableOf(page.runs[0].focus, page.runs[0]).columns.length > MANY_VOTERS);
+  if (location.hash) {
+    go(readUrl(), "replaceState");
+  } else {
+    setView({ run: 0 }, "replaceState");
+    if (run.summary) byId("summary").scrollTop = 0; // it is read from its start
+  }
   document.body.dataset.ready = "yes";
 }

@@ -10,6 +10,8 @@ let page; // the data
 
 function load(data) {
   page = data;
+  const byText = Map.groupBy(page.values.keys(), (value) => page.values[value]);
+  page.lookAlikes = new Set([...byText.values()].filter((values) => values.length > 1).flat());
   const lists = [page.steps.rows];
   for (const one of page.runs) {
     lists.push(one.time, one.led);
@@ -17,12 +19,14 @@ function load(data) {
     for (const states of Object.values(one.states)) {
       for (const [rows] of Object.values(states)) lists.push(rows);
     }
+    for (const [rows] of Object.values(one.pending)) lists.push(rows);
   }
   for (const list of lists) {
     for (let i = 1; i < list.length; i++) list[i] += list[i - 1];
   }
   for (const one of page.runs) {
     one.lost = new Set(one.lost);
+    one.ofFocus = new Set(one.ofFocus);
     one.size = one.node.length;
     one.slots = new Map(Object.entries(one.slots));
     one.slotOf = new Map();

@@ -9,7 +9,7 @@ function linked(part) {
   link.href = `#step-${part}`;
   link.onclick = (event) => { // in the frame of a notebook, the link would load the notebook
     event.preventDefault();
-    go({ step: part, event: undefined });
+    pick({ step: part, event: undefined });
   };
   return link;
 }
@@ -30,15 +30,17 @@ function drawStep() {
   document.body.classList.toggle("debugging", view.step !== null);
   const links = (page.runs[0].summary ?? []).map(numberOf).filter(Boolean).map(linked);
   for (const link of links) link.ariaCurrent = link.textContent === `#${view.step}` ? "step" : null;
-  byId("summary-steps").replaceChildren(links.length ? "Steps of the summary:" : "", ...links);
+  byId("summary-steps").replaceChildren(...(links.length ? ["Summary:", ...links] : []));
   let line = 0;
   const [heading, ...code] = page.steps.opened[view.step]?.map((by) => page.steps.lines[line += by]) ?? [];
   byId("cause-of-step").replaceChildren(...(heading ? heading[3].map(linked) : withoutCode(view.step)));
   byId("listing").replaceChildren(...code.map(drawLine));
   const quoted = (page.steps.quoted[view.step] ?? []).map((at) => byId("listing").children[at - 1]);
   for (const row of quoted) Object.assign(row, { title: "The summary quotes this line." }).classList.add("quoted");
-  byId("listing").scrollTop = 0;
-  if (quoted.length) byId("listing").scrollTop = quoted[0].offsetTop - byId("listing").offsetTop - byId("listing").clientHeight / 4;
+  // Without a quoted line, it opens at the step's main effect, below the lines that lead to it.
+  const listing = byId("listing");
+  const main = quoted[0] ?? listing.children[page.steps.effects[view.step] - 1];
+  listing.scrollTop = main ? main.offsetTop - Math.max(0, listing.clientHeight - main.offsetHeight) / 2 : 0;
   if (hadFocus) byId(code.length ? "listing" : "diagram").focus({ preventScroll: true });
 }
 

@@ -26,7 +26,7 @@ function drawDiagram() {
     findItems();
     findLanes(events);
   }
-  if (isOutdated("colours", view.slot) || hasNewRows) {
+  if (isOutdated("words", view.slot) || hasNewRows) {
     drawn.clear();
     byId("rows").replaceChildren();
   }

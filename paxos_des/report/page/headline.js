@@ -1,6 +1,8 @@
 // The header, and the line that says what the current event is.
 
 function drawHeader() {
+  if (!isOutdated("header", view.run)) return;
+  document.querySelector("header").scrollTop = 0;
   byId("title").replaceChildren(element("bdi", "", view.run ? `Without: ${run.without}` : page.title));
   byId("head").replaceChildren(...words(run.head));
   byId("head").classList.toggle("violated", run.violated);
@@ -15,7 +17,7 @@ function drawNow() {
   const now = byId("now");
   const start = run.size ? `${duration(0)} · The nodes start.` : "Nothing happened in this run.";
   now.replaceChildren(...(view.event === START ? [start] : describeEvent(view.event)));
-  now.tabIndex = now.scrollHeight > now.clientHeight ? 0 : -1;
+  now.scrollTop = 0;
 }
 
 function describeEvent(row) {

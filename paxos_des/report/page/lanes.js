@@ -48,6 +48,13 @@ function stateOf(node) {
   });
 }
 
+/** Return the note on what a node has written, and would lose in a crash now; or nothing. */
+function pendingWrites(node) {
+  const [rows, texts] = run.pending[node] ?? [[], []];
+  const text = texts[lastUpTo(rows, view.event)];
+  return page.texts[text]?.length ? [element("span", "pending", ...words(text))] : [];
+}
+
 const laneTitle = (node) => element("b", "", isSlim(node) || isStacked && laneWidth < NARROW_LANE * rem ? shortName(node) : laneName(node));
 
 function drawLanes() {
@@ -60,6 +67,7 @@ function drawLanes() {
     lane.classList.toggle("acting", node === run.node[view.event]);
     lane.title = nodeName(node);
     if (!isListed) lane.style.width = `${widthOf(node)}px`;
+    lane.append(...pendingWrites(node));
     for (const [line, isNew] of stateOf(node)) {
       lane.append(element("span", isNew ? "line new" : "line", ...line.map(shown)));
     }
@@ -70,7 +78,6 @@ function drawLanes() {
     titles.forEach((title, place) => { title.style.width = `${widthOf(lanes[place])}px`; });
     panel.append(element("p", "", ...titles));
   }
-  panel.tabIndex = panel.scrollHeight > panel.clientHeight ? 0 : -1;
   const acting = panel.querySelector(".acting");
   if (acting) scrollToLane(acting);
 }
@@ -81,6 +88,7 @@ function scrollToLane(lane) {
   const { top, bottom } = panel.getBoundingClientRect();
   const end = bottom - (isListed ? panel.lastChild.offsetHeight : 0);
   panel.scrollTop = isListed ? lane.offsetTop : 0;
-  if (change) panel.scrollTop += Math.max(0, distanceTo(change, top + lane.firstChild.offsetHeight, end));
+  const covered = lane.firstChild.offsetHeight + (lane.querySelector(".pending")?.offsetHeight ?? 0);
+  if (change) panel.scrollTop += Math.max(0, distanceTo(change, top + covered, end));
   diagram.scrollLeft = centres.get(run.node[view.event]) - diagram.clientWidth / 2;
 }

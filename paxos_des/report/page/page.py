@@ -9,6 +9,7 @@ underscore. The local variables of processes come last. Long lists show at most 
 items. `↺` marks a message from a node to itself.
 
 In the ballot table, promises that cover all slots appear only for the slot that is shown first.
+If its cells are too narrow for the values, they have letters: see `values.py`.
 
 A report includes the code of the counterexample and of up to 300 other steps: the last ones before
 the violation, or the first ones of a passing run. It includes fewer if the run is long or the nodes
@@ -42,14 +43,16 @@ from paxos_des.report.explanation.wait_table import used_columns
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
+from paxos_des.report.page.pending_writes import pending_writes
 from paxos_des.report.page.size_limit import check_report_size, warn_if_slow
+from paxos_des.report.page.values import PageValues
 from paxos_des.report.page.what_if import Alternative, alternatives_of, difference_of, outcome
 from paxos_des.report.picture import Picture, picture_of, title_of
 from paxos_des.report.story.reader import Step, round_order, slot_order
 from paxos_des.report.story.story import START_ROW, Story
 from paxos_des.report.telling import outcome_of, tell, try_to_tell
 from paxos_des.report.timeline import TimelineEvent, signs_of
-from paxos_des.report.value_text import Text, ValueText, format_value
+from paxos_des.report.value_text import Text, ValueText
 from paxos_des.report.view import view_of
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import opener, replay_as_found, without_folders
@@ -170,12 +173,17 @@ def still_of(picture: Picture, told: Explanation | None) -> str:
 
 
 def _waits_html(told: Explanation) -> str:
-    rows = ""
-    for number, row in enumerate(used_columns(told.waits)):
-        tag = "td" if number else "th"
-        rows += f"<tr>{''.join(f'<{tag}>{escape(printable(cell))}</{tag}>' for cell in row)}</tr>"
+    headings, *waits = ([escape(printable(it)) for it in row] for row in used_columns(told.waits))
+    rows = f"<tr>{''.join(f'<th>{heading}</th>' for heading in headings)}</tr>"
+    for node, *cells in waits:
+        rows += f"<tr><td>{node}</td>"
+        for heading, cell in zip(headings[1:], cells, strict=True):
+            # A narrow panel shows each cell with its heading, which a remark doesn't need.
+            label = "" if cell.startswith("(") else f' data-heading="{heading}"'
+            rows += f"<td{label}>{cell}</td>"
+        rows += "</tr>"
     exchanges = escape("\n".join(map(printable, told.exchanges)))
-    return f'<div id="waits" tabindex="0"><table>{rows}</table><p>{exchanges}</p></div>'
+    return f'<div id="waits"><table>{rows}</table><p>{exchanges}</p></div>'
 
 
 def _code_of(name: str) -> str:
@@ -213,7 +221,7 @@ class _Encoder:
 
     def __init__(self) -> None:
         self.texts: dict[tuple[str | int, ...], int] = {}
-        self.values: dict[bytes, int] = {}
+        self.values = PageValues()
         self.nodes: dict[NodeId, int] = {}
         self.voters: frozenset[NodeId] = frozenset()
         self.links: dict[int | None, int] = {}  # by `Step.cause`, the number of an alternative
@@ -223,6 +231,7 @@ class _Encoder:
     ) -> dict[str, Any]:
         others, note = alternatives_of(run, story)
         stories = [story, *(other.story for other in others)]
+        self.values.add_important(stories, told)
         scenario = run.scenario
         rows = [row for one in stories for row in one.rows]
         taking_part = {row.node for row in rows} | {row.peer for row in rows if row.peer}
@@ -248,6 +257,8 @@ class _Encoder:
             if story.violated_slot is not None:
                 runs[0]["violatedSlot"] = describe_slot(story.violated_slot)
                 runs[0]["ofViolatedSlot"] = sorted(_rows_of_violated_slot(told, story))
+            if story.is_about_slot and story.focus is not None:
+                runs[0]["ofFocus"] = sorted(_rows_of_summary(told, story))
         if outcome_of(story.run) != outcome_of(run):
             runs[0]["head"] = self.text((_NOT_REPRODUCIBLE,))
         self.links = {}
@@ -260,7 +271,8 @@ class _Encoder:
             "note": note,
             "disks": scenario.has_disks,
             "nodes": [[name, name.replace("-", " ")] for name in self.nodes],
-            "values": [str(format_value(msgspec.json.decode(one))) for one in self.values],
+            "values": self.values.texts,
+            "letters": self.values.letters(),
             "texts": list(self.texts),
             "runs": runs,
         }
@@ -308,6 +320,11 @@ class _Encoder:
             "elections": {name: deltas(found) for name, found in story.elections.items()},
             "tables": {_slot_name(slot) or "": self._table(story, slot) for slot in story.tables},
             "states": self._states(story),
+            "pending": {
+                str(self.nodes[node]): self._changes(changes)
+                for node, changes in pending_writes(story).items()
+                if node in self.nodes
+            },
         }
 
     def _last_steps(self, story: Story, stall: Stall) -> dict[int, int]:
@@ -365,11 +382,11 @@ class _Encoder:
             "columns": sorted(self.nodes[name] for name in columns),
             "cells": [
                 [row, rows[name], self.nodes[node], kind,
-                 None if value is None else self.value(value)]
+                 None if value is None else self.values.number(value)]
                 for row, name, node, kind, value in table.cells
             ],
             "chosen": [
-                [row, rows[name], self.value(value)] for row, name, value in table.chosen
+                [row, rows[name], self.values.number(value)] for row, name, value in table.chosen
             ],
         }  # fmt: skip
 
@@ -377,17 +394,18 @@ class _Encoder:
         states: dict[str, dict[str, Any]] = {}
         for (node, slot), changes in story.states.items():
             if node in self.nodes:
-                rows = deltas(row for row, _ in changes)
                 by_slot = states.setdefault(str(self.nodes[node]), {})
-                texts = [self.text(text) for _, text in changes]
-                by_slot["" if slot is None else str(slot)] = [rows, texts]
+                by_slot["" if slot is None else str(slot)] = self._changes(changes)
         return states
+
+    def _changes(self, changes: Sequence[tuple[int, Text]]) -> list[list[int]]:
+        return [deltas(row for row, _ in changes), [self.text(text) for _, text in changes]]
 
     def text(self, text: Sequence[str]) -> int:
         parts: list[str | int] = []
         for part in text:
             if type(part) is ValueText:
-                parts.append(self.value(part.value))
+                parts.append(self.values.number(part.value))
             elif part:
                 parts.append(part)
         return self.texts.setdefault(tuple(parts), len(self.texts))
@@ -404,16 +422,13 @@ class _Encoder:
             if beside:
                 details = [(beside,), *details]
         proposed = row.wording.proposed(message or row.entries[0].get("value"))
-        value = self.value(*proposed) if proposed else -1
+        value = self.values.number(*proposed) if proposed else -1
         if row.outcome:
             details = [*details, (row.outcome,)]
         parts: list[str] = []
         for detail in details:
             parts += ["; ", *detail] if parts else detail
         return self.text((label,)), self.text(parts), -1 if slot is None else slot, value
-
-    def value(self, value: object) -> int:
-        return self.values.setdefault(msgspec.json.encode(value), len(self.values))
 
 
 _NOT_REPRODUCIBLE = (
@@ -444,6 +459,18 @@ def _rows_of_slots(story: Story) -> dict[object, list[int]]:
         if isinstance(slot, int | str | tuple) and slot in rows:
             rows[slot].add(number)
     return {slot: sorted(rows[slot]) for slot in sorted(rows, key=slot_order) if rows[slot]}
+
+
+def _rows_of_summary(told: Explanation, story: Story) -> set[int]:
+    """Return the rows of all that a summary lists, including the later rows of its steps."""
+    calls = {moment.call for moment in told.moments if moment.call}
+    rows = {row for row, call in enumerate(story.call_of_row) if call in calls}
+    rows.update(map(story.first_row_of, calls))
+    rows.update(moment.row for moment in told.moments)
+    rows.update(_row_of(step) for step in story.steps if step.override is not None)
+    if story.violated_slot is not None:
+        rows |= _rows_of_violated_slot(told, story)
+    return rows
 
 
 def _rows_of_violated_slot(told: Explanation, story: Story) -> set[int]:

@@ -1,7 +1,10 @@
 // The map of all slots, and the table of the one that is shown.
 
 const TABLE_ROWS = 12;
-const NARROW_TABLE = 3; // columns; with more, their names are short
+const MANY_VOTERS = 7; // with more, the table needs half of the window
+const CHARACTER = 0.5; // rem, in the table
+const OUTCOME_WIDTH = 4.6; // rem
+const WORD_WIDTH = 4.4; // rem; a narrower column has no room for "promise"
 
 function goToSlot(slot) {
   go(run.slots.has(slot) ? { slot, event: undefined, step: view.step && 0 } : {});
@@ -26,75 +29,122 @@ function drawSlots() {
     }
   }
   for (const square of map.children) square.classList.toggle("shown", square.title === `slot ${view.slot}`);
+  const current = map.querySelector(".shown");
+  if (current) reveal(current, map);
+}
+
+/** Return the width of the table's first column, in rem. */
+const headingWidth = (rounds) => 1 + CHARACTER * rounds.reduce((most, round) => Math.max(most, round.length), "ballot".length);
+
+/** Return whether the cells of a table are too narrow for its values, even in two lines. */
+function needsLetters({ rounds, columns, cells }) {
+  const room = byId("cells").offsetWidth / rem - headingWidth(rounds) - (view.slot === null ? 0 : OUTCOME_WIDTH);
+  const longest = valuesOf(cells).reduce((most, value) => Math.max(most, page.values[value].length), 0);
+  return room / columns.length < Math.max(WORD_WIDTH, 1 + (CHARACTER * longest) / 2);
 }
 
 function drawTable() {
-  const { rounds, columns, cells, chosen } = tableOf(view.slot);
+  const table = tableOf(view.slot);
   const isOfSlot = view.slot !== null;
-  byId("table").hidden = !rounds.length;
-  byId("table").caption.textContent =
-    isOfSlot ? `Slot ${view.slot}, ${page.round[0]} by ${page.round[0]}, up to now` : "What the nodes have learned up to now";
-  const isNarrow = isOfSlot && columns.length > NARROW_TABLE;
-  if (isOfSlot) {
-    const help = [page.round[1]];
-    if (isNarrow) help.push("P: promised. V: voted.");
-    if (cells.some((cell) => cell[3] === "unsynced")) help.push("Dashed: a vote that was sent, but has no durable record.");
-    if (page.disks && !page.attributes) help.push("Only durable promises are shown.");
-    const hasElections = page.attributes || Object.keys(run.elections).length > 0;
-    if (hasElections && view.slot !== run.focus) help.push("Promises for all slots are omitted.");
-    byId("table").caption.append(element("small", "", help.join(" ")));
-  }
-  const head = element("tr", "", element("th", "", isOfSlot ? page.round[0] : "index"));
-  const longest = rounds.reduce((most, round) => Math.max(most, round.length), 0);
-  if (isOfSlot) head.firstChild.style.width = `${Math.min(9, Math.max(4, longest / 2))}rem`;
-  const isShort = isNarrow || byId("table").clientWidth / (columns.length + 2) < 4.6 * rem;
+  byId("votes").hidden = !table.rounds.length && byId("choose-slot").hidden;
+  byId("table").hidden = !table.rounds.length;
+  byId("table-title").textContent = isOfSlot ? `Slot ${view.slot}, up to now` : "What the nodes have learned up to now";
+  const isCompact = needsLetters(table);
+  byId("table").classList.toggle("compact", isCompact);
+  byId("table").tHead.replaceChildren(tableHead(table, isCompact));
+  const rows = tableRows(table, isCompact);
+  byId("table").tBodies[0].replaceChildren(...rows);
+  byId("table-help").replaceChildren(...tableHelp(table, isCompact));
+  scrollToCell(byId("table").querySelector(".new")?.closest("td") ?? rows.findLast((row) => row.querySelector(".value"))?.cells[0]);
+}
+
+function tableHead({ rounds, columns }, isCompact) {
+  const corner = element("th", "", view.slot === null ? "index" : page.round[0]);
+  corner.style.width = `${headingWidth(rounds)}rem`;
+  const head = element("tr", "", corner);
+  const isShort = isCompact || byId("cells").offsetWidth / (columns.length + 2) < 5.5 * rem;
   for (const node of columns) {
     const name = element("th", "", isShort ? shortName(node) : laneName(node));
     name.title = nodeName(node);
+    name.style.width = `${70 / columns.length}%`; // equal, whatever they hold so far
     head.append(name);
   }
-  if (isOfSlot) head.append(element("th", "", "outcome"));
-  byId("table").tHead.replaceChildren(head);
+  if (view.slot !== null) head.append(element("th", "outcome", "outcome"));
+  return head;
+}
+
+function tableCell([at, , , kind, value], isCompact) {
+  let content = value === null ? element("span", "", isCompact ? "P" : kind) : valueLabel(value);
+  if (isCompact) {
+    if (value !== null) content = element("span", content.className, page.letters[value]);
+    content.title = value === null ? kind : `${kind}: ${page.values[value]}`;
+    content.role = "img";
+    content.ariaLabel = content.title;
+  }
+  if (value !== null) content.dataset.value = value;
+  if (kind === "lost" || kind === "unsynced") content.classList.add(kind);
+  if (at === view.event) content.classList.add("new");
+  return content;
+}
+
+/** Return the rows up to the current event: the latest ones, and those in which nodes disagree. */
+function tableRows({ rounds, columns, cells, chosen }, isCompact) {
+  const isOfSlot = view.slot !== null;
   const rows = rounds.map((round) => {
     const row = element("tr", "", element("th", "", round), ...columns.map(() => element("td")));
     row.firstChild.scope = "row";
-    if (isOfSlot) row.append(element("td"));
+    if (isOfSlot) row.append(element("td", "outcome"));
     return row;
   });
   let last = 0;
-  const learned = rounds.map(() => []); // by index, the values of one's own protocol
-  const original = tableOf(null, page.runs[0]);
-  const originals = new Map(original.rounds.map((index) => [index, []])); // they keep their colours
-  for (const cell of isOfSlot ? [] : original.cells) originals.get(original.rounds[cell[1]]).push(cell[4]);
-  for (const [at, round, node, kind, value] of cells) {
+  const learned = rounds.map(() => new Set()); // by index, the values of one's own protocol
+  for (const cell of cells) {
+    const [at, round, node, , value] = cell;
     if (at > view.event) break;
     last = Math.max(last, round);
-    const content = value === null ? element("span", "", isNarrow ? "P" : kind) : valueLabel(value);
-    if (isNarrow) {
-      content.title = value === null ? kind : `${kind}: ${page.values[value]}`;
-      if (value !== null) content.textContent = "V";
-      content.setAttribute("role", "img");
-      content.setAttribute("aria-label", content.title);
-    }
-    if (!isOfSlot) {
-      if (!learned[round].includes(value)) learned[round].push(value);
-      const known = new Set([...originals.get(rounds[round]) ?? [], ...learned[round]]);
-      content.className = `value v${[...known].indexOf(value) % VALUE_COLOURS}`;
-    }
-    if (kind === "lost" || kind === "unsynced") content.classList.add(kind);
-    if (at === view.event) content.classList.add("new");
-    rows[round].cells[columns.indexOf(node) + 1].replaceChildren(content);
+    if (!isOfSlot && learned[round].add(value).size > 1) rows[round].firstChild.className = "split";
+    rows[round].cells[columns.indexOf(node) + 1].replaceChildren(tableCell(cell, isCompact));
   }
   for (const [at, round, value] of chosen) {
     if (at > view.event) break;
     const cell = rows[round].lastChild;
-    cell.className = "chosen";
+    cell.classList.add("chosen");
     cell.replaceChildren(element("span", at === view.event ? "new" : "", "chosen"));
     cell.title = page.values[value];
   }
   const size = isOfSlot ? TABLE_ROWS : TABLE_ROWS / 2;
   const start = rounds.length > size ? Math.max(0, last - size + 1) : 0;
   const end = isOfSlot ? start + size : last + 1;
-  const isShown = (row) => (row >= start && row < end) || learned[row].length > 1; // a disagreement
-  byId("table").tBodies[0].replaceChildren(...rows.filter((_, row) => isShown(row)).slice(-TABLE_ROWS));
+  return rows.filter((_, row) => (row >= start && row < end) || learned[row].size > 1).slice(-TABLE_ROWS);
+}
+
+const hasCell = (table, kind) => table.cells.some((cell) => cell[3] === kind);
+
+/** Return the text below the table: what its letters stand for, and what it leaves out. */
+function tableHelp(table, isCompact) {
+  const shownValues = [...byId("table").querySelectorAll("[data-value]")].map((cell) => Number(cell.dataset.value));
+  const key = isCompact ? sorted(shownValues).flatMap((value) => [valueLabel(value, true), " "]) : [];
+  if (view.slot === null || !table.rounds.length) return key;
+  const help = [];
+  if (hasCell(table, "promise")) {
+    if (isCompact) help.push("P = promised.");
+    if (page.disks && !page.attributes) help.push("Only durable promises are shown.");
+  } else if (hasCell(tableOf(run.focus), "promise") || Object.keys(run.elections).length) {
+    help.push("Promises that cover several slots are omitted.");
+  }
+  if (hasCell(table, "unsynced")) help.push("Dashed: a vote that was sent, but has no durable record.");
+  const text = [...help, page.round[1]].filter(Boolean).join(" ");
+  return text ? [...key, text] : key;
+}
+
+/** Scroll the table to a cell, clear of the headings and the outcomes. */
+function scrollToCell(cell) {
+  if (!cell) return;
+  const panel = byId("cells");
+  reveal(cell, panel, byId("table").tHead.offsetHeight);
+  if (!cell.matches("td:not(.outcome)")) return;
+  const { left, right } = cell.getBoundingClientRect();
+  const start = cell.parentElement.firstChild.getBoundingClientRect().right;
+  const end = cell.parentElement.querySelector(".outcome")?.getBoundingClientRect().left ?? panel.getBoundingClientRect().right;
+  panel.scrollLeft += Math.min(left - start, Math.max(0, right - end));
 }

@@ -23,7 +23,7 @@ function listItem(item, place) {
   const number = ["fault", "override"].includes(kind) ? 0 : lastStep ?? numberOf(item) ?? stepOf(row);
   const made = text === null ? summaryItem(item) : eventItem(item, number);
   const target = lastStep ? { event: undefined } : { event: row, item: place };
-  made.querySelector(".step").onclick = () => go({ ...target, step: number || view.step });
+  made.querySelector(".step").onclick = () => pick({ ...target, step: number || view.step });
   if (alternative !== null) {
     const link = element("button", "link", "what if not?");
     link.id = `without-${alternative}`;
@@ -67,5 +67,5 @@ function drawSteps() {
   const current = drawnItems[nearest - start];
   if (!current) return;
   if (hadFocus && !list.contains(document.activeElement)) current.querySelector(".step").focus({ preventScroll: true });
-  reveal(current, list);
+  if (isOutdated("current step", view.run, view.list, view.event, view.item, view.step)) reveal(current, byId("summary"));
 }

@@ -1,6 +1,6 @@
 // Turns the texts and values of a run into elements. Text is only ever set as text.
 
-const VALUE_COLOURS = 6;
+const VALUE_COLOURS = 7; // more would be hard to tell apart
 const SVG = "http://www.w3.org/2000/svg";
 
 const byId = (id) => document.getElementById(id);
@@ -22,27 +22,15 @@ function shape(name, attributes, text) {
 
 const valuesOf = (cells) => [...new Set(cells.map((cell) => cell[4]))].filter((value) => value !== null);
 
-/** Return the values that get colours: those of the slot; for one's own protocol, those of an index
- * about which the nodes disagree. The original run comes first, so a "what if not?" keeps them. */
-function colouredValues() {
-  const valuesIn = (one) => {
-    const { rounds, cells } = tableOf(view.slot, one);
-    if (view.slot !== null) return valuesOf(cells);
-    const byIndex = rounds.map(() => []);
-    for (const cell of cells) byIndex[cell[1]].push(cell);
-    return byIndex.map(valuesOf).find((values) => values.length > 1) || [];
-  };
-  return [...new Set([page.runs[0], run].flatMap(valuesIn))];
-}
+/** Return the class of a value's colour. Values are numbered by importance, and the later ones have none. */
+const colourOf = (value) => (value >= 0 && value < VALUE_COLOURS ? `v${value}` : "plain");
 
-/** Return the colour of a value: values are told apart within the slot that is shown. */
-function colourOf(value) {
-  const place = colours.indexOf(value);
-  return place >= 0 && place < VALUE_COLOURS ? `v${place}` : "";
+/** Return a value in its colour. It also gets its letter if another value reads the same. */
+function valueLabel(value, hasLetter = page.lookAlikes.has(value)) {
+  const label = element("span", `value ${colourOf(value)}`, element("bdi", "", ...unbroken(page.values[value])));
+  if (hasLetter) label.dataset.letter = page.letters[value];
+  return label;
 }
-let colours = [];
-
-const valueLabel = (value) => element("span", `value ${colourOf(value)}`, element("bdi", "", page.values[value]));
 
 /** Return a part of a text as a node: a number stands for a value. */
 const shown = (part) => (typeof part === "number" ? valueLabel(part) : element("bdi", "", ...unbroken(onOneLine(part))));

@@ -3,19 +3,20 @@
 let axis = null; // of the overview: its line for the current event, and where a time is
 
 function drawTimeline() {
-  if (isOutdated("charts", view.run, byId("whole").clientWidth)) drawCharts();
+  if (isOutdated("charts", view.run, document.body.clientWidth)) drawCharts();
   axis.line.setAttribute("transform", `translate(${axis.at(timeOf(view.event))})`);
 }
 
 function drawCharts() {
   const box = byId("charts");
   const count = run.charts[0].length - 1;
-  const whole = byId("whole").clientWidth - 1.5 * rem;
+  const whole = document.body.clientWidth - 2.5 * rem; // without its padding and a scroll bar
   const room = count > 1 && whole > 80 * rem ? whole / count : whole;
   const [width, ...texts] = run.charts.findLast(([size]) => size <= room * 1.15) || run.charts[0];
   const charts = texts.map((text) => new DOMParser().parseFromString(text, "image/svg+xml").documentElement);
   box.replaceChildren(...charts);
-  for (const chart of charts) chart.style.width = `${Math.floor(Math.min(room, width * 1.15))}px`;
+  byId("charts-title").textContent = count > 1 ? "Timeline and operations" : "Timeline";
+  for (const chart of charts) chart.style.width = `${Math.floor(Math.min(room, width))}px`;
   const [overview] = charts;
   const [left, right, top, bottom, end] = overview.dataset.axis.split(" ").map(Number);
   const line = shape("path", { id: "moment", d: `M-4 ${top - 6}h8l-3.5 5V${bottom}h-1V${top - 1}z` });

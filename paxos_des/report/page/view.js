@@ -13,28 +13,41 @@ const URL_RETRY_MS = 1000;
 
 let view = {};
 let run; // the data of `view.run`
-let departure = { view: { run: 0 }, tops: [] }; // where the reader has left the original run
+let departure = { view: { run: 0 }, top: 0, windowTop: 0 }; // where the reader has left the original run
 
 /** Change parts of the view, and let the others follow. A part that is undefined gets its default.
  * Stepping passes "replaceState", so that the browser's Back button skips it. */
-function go(change, method = "pushState") {
+function setView(change, method = "pushState") {
   stopPlaying();
-  const before = view;
   const kept = "run" in change ? {} : { ...view };
-  const scrollers = [byId("steps"), byId("story"), document.documentElement];
-  if (view.run === 0 && change.run) departure = { view, tops: scrollers.map((one) => one.scrollTop) };
   if (kept.step > page.steps.rows.length) kept.step = 0;
   view = completed({ ...kept, ...change });
   writeUrl(method);
   draw();
-  if (view.run !== before.run) scrollTo(0, 0);
-  if (!("list" in change) || "run" in change) scrollToEvent();
+}
+
+/** Change the view, and show the reader the event; or, back from a "what if not?", its link. */
+function go(change, method) {
+  const before = view;
+  if (view.run === 0 && change.run) departure = { view, top: byId("summary").scrollTop, windowTop: scrollY };
+  setView(change, method);
   const link = before.run && !view.run && byId(`without-${before.run}`);
-  if (!link) return;
-  // Back from a "what if not?".
-  departure.tops.forEach((top, place) => { scrollers[place].scrollTop = top; });
-  scrollers.forEach((scroller) => reveal(link, scroller));
-  link.focus({ preventScroll: true });
+  if (link) {
+    byId("summary").scrollTop = departure.top;
+    scrollTo(0, departure.windowTop);
+    reveal(link, byId("summary"));
+    revealInWindow(link);
+    link.focus({ preventScroll: true });
+  } else if (!("list" in change) || "run" in change) {
+    for (const panel of [byId("debugger"), byId("run")].filter((one) => !one.hidden)) revealInWindow(panel);
+  }
+}
+
+/** Go to an event that the reader has picked. If it explains the violated slot, that slot is shown,
+ * unless the reader is going through the list of another one. */
+function pick(change) {
+  const isOfFocus = view.list !== "slot" && run.ofFocus.has(change.event ?? firstRowOf(change.step));
+  go(isOfFocus ? { ...change, slot: run.focus } : change);
 }
 
 /** Return a view whose parts exist and agree with each other, and load its `run`. */
@@ -63,7 +76,8 @@ function slotFor(event, slot) {
   if (event === run.start && run.broken.has(event)) return run.focus;
   const rows = eventsOfSlot(slot);
   if (rows.includes(event)) return slot;
-  if (run.slotOf.has(event)) return run.slotOf.get(event);
+  // A step of the summary may finish another slot before it turns to the violated one.
+  if (run.slotOf.has(event)) return run.ofFocus.has(event) ? run.focus : run.slotOf.get(event);
   if (page.runs[0].violated || (rows[0] < event && event < rows.at(-1))) return slot;
   const ofSlots = sorted(run.slotOf.keys()); // a passing run moves on to the slot of that time
   return run.slotOf.get(ofSlots[Math.max(0, lastUpTo(ofSlots, event))]) ?? slot;
@@ -127,16 +141,21 @@ function readUrl() {
 // Drawing.
 
 function draw() {
-  colours = colouredValues();
-  drawStep(); // first, because it decides how much room the others have
+  // Each part comes before those that get the room which it leaves.
   drawHeader();
-  drawControls();
-  drawNow();
   drawTimeline();
+  drawStep();
   drawSlots();
   drawTable();
   drawSteps();
+  drawControls();
+  drawNow();
   drawDiagram();
+  // A panel that scrolls must be within reach of the keyboard.
+  for (const panel of document.querySelectorAll("header, #charts, #cells, #table-help, #cause-of-step, #now, #lanes")) {
+    if (panel.scrollHeight > panel.clientHeight || panel.scrollWidth > panel.clientWidth) panel.tabIndex = 0;
+    else panel.removeAttribute("tabindex");
+  }
 }
 
 const drawnFor = new Map();
@@ -154,15 +173,13 @@ function distanceTo(target, top, bottom) {
   return Math.min(box.top - top, Math.max(0, box.bottom - bottom));
 }
 
-/** Scroll a panel, or the window, until it shows an element. */
-function reveal(target, panel) {
-  const { top, bottom } = panel === document.documentElement ? { top: 0, bottom: innerHeight } : panel.getBoundingClientRect();
-  panel.scrollTop += distanceTo(target, top, bottom);
+/** Scroll a panel until it shows an element, below a heading that `covers` some pixels. */
+function reveal(target, panel, covers = 0) {
+  const { top } = panel.getBoundingClientRect();
+  panel.scrollTop += distanceTo(target, top + covers, top + panel.clientHeight);
 }
 
-/** Scroll only this window: `scrollIntoView` would also move a notebook around it. */
-function scrollToEvent() {
-  for (const panel of [byId("debugger"), byId("run")].filter((one) => !one.hidden)) {
-    scrollBy(0, distanceTo(panel, parseFloat(getComputedStyle(panel).scrollMarginTop), innerHeight));
-  }
+/** Scroll a window that is too small for the page. `scrollIntoView` would also move a notebook around it. */
+function revealInWindow(target) {
+  scrollBy(0, distanceTo(target, parseFloat(getComputedStyle(target).scrollMarginTop), innerHeight));
 }

@@ -132,10 +132,13 @@ def outcome(story: Story, failing: Story) -> Text:
     slot = failing.violated_slot if failing.slot is None else failing.slot
     if slot is not None:
         return _outcome_of_slot(story, slot)
-    asked = pluralize(len(overview.exchanges), "request")
-    return (
-        (f", with {len(overview.answered_us)} of {asked} answered",) if overview.exchanges else ()
-    )
+    asked, before = len(overview.exchanges), len(failing.overview.exchanges)
+    if not asked:
+        return ()
+    text = f", with {len(overview.answered_us)} of {pluralize(asked, 'request')} answered"
+    if asked != before:  # a response, or a permanent fault, makes a client send another one
+        text += f" (in the original run, clients {'only ' if before < asked else ''}send {before})"
+    return (text,)
 
 
 def _outcome_of_request(story: Story, response: Entry) -> str:

@@ -99,7 +99,8 @@ class Recorder:
             return ()
         if len(node.asking) > REQUESTS_SHOWN:
             return ((f"waits for {len(node.asking):,} answers", None),)
-        return tuple((f"waits for {one.leader}:", one.command) for one in node.asking.values())
+        # An earlier copy of the request may be queued at another node, which can still reply.
+        return tuple((f"last asked {one.leader} for", one.command) for one in node.asking.values())
 
     def constant_lines(self) -> frozenset[str]:
         """Return the lines that explain nothing, and are left out."""
