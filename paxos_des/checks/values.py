@@ -28,6 +28,8 @@ def describe_value(value: object) -> str:  # noqa: C901 - one case for each kind
             text = f"{{{', '.join(map(describe_value, items))}}}"
         case {"$type": "sentinel", "member": str(member), "of": _}:
             text = member
+        case {"$type": str(name), "member": str(member), **rest} if not rest:
+            text = f"{name}.{member}"
         case {"$type": str(name), **fields}:
             parts = (f"{field}={describe_value(part)}" for field, part in fields.items())
             text = f"{name}({', '.join(parts).removeprefix(f'{CONTENT}=')})"

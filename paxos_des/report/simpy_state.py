@@ -6,7 +6,9 @@ from simpy import Container, Environment, Event, Process, Resource, Store
 from simpy.events import ConditionValue
 from simpy.resources.base import BaseResource
 
-SIMPY_TYPES = (Environment, Event, BaseResource, ConditionValue)
+SIMPY_MACHINERY = (Environment, Event)
+"""A report shows how these change, but prints only their type."""
+SIMPY_TYPES = (*SIMPY_MACHINERY, BaseResource, ConditionValue)
 _INTERNALS = ("put", "get", "request", "release", "put_queue", "get_queue", "queue", "users")
 
 

@@ -100,18 +100,20 @@ class AttributeRecorder(Recorder):
         return frozenset[str]().union(*self._constant.values()) - self._varying
 
     def _read(self, name: str, copy: object) -> list[_RankedLine]:
-        """Return the lines of an attribute: none if it is None, empty or private. An object with
-        many fields, such as a wrapped SimPy model, is split into its public ones.
+        """Return the lines of an attribute: none if it is None, empty, private or a SimPy event. An
+        object with many fields, such as a wrapped SimPy model, is split into its public ones.
         """
         if len(self._texts.texts) > _TEXTS_MAX:
             self._texts = KnownTexts()
         parts = {} if name[0] == "_" or copy is ELSEWHERE else {name: copy}
         may_split = parts and not is_variable(name)
         if may_split and type(copy) is ObjectCopy and len(copy.fields) > _RECORD_MAX:
-            parts = {f"{name}.{key}": one for key, one in copy.fields.items() if key[:1] != "_"}
+            public = (key for key in copy.fields if key[:1] != "_" and key not in copy.hidden)
+            parts = {f"{name}.{key}": copy.fields[key] for key in public}
         lines = []
         for label, value in parts.items():
-            if value is not None and not (isinstance(value, Collection) and not value):
+            is_empty = value is None or (isinstance(value, Collection) and not value)
+            if not (is_empty or (type(value) is ObjectCopy and value.is_machinery)):
                 # Collections would push terms and roles out of view, and variables would push both.
                 rank = is_variable(label), isinstance(value, _COLLECTIONS)
                 text = describe_data(value, named=self.named, known=self._texts)
