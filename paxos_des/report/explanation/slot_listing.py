@@ -6,6 +6,8 @@ such as a Raft entry, concerns the slots in which its value is learned or voted 
 Only the steps near the messages, writes and restarts that may concern the slot get snapshots.
 """
 
+from collections import defaultdict
+from collections.abc import Iterator
 from contextlib import suppress
 
 from paxos_des.cluster.run import Run
@@ -28,6 +30,9 @@ from paxos_des.support.time_limit import TimeIsUp
 
 _WITH_LINES_MAX = 300
 """The last steps that get line numbers. Each of their lines needs a snapshot of its node."""
+_DROPS = "drops a value of this slot from"
+_REPLACES = "replaces a value of this slot in"
+_UNSTORES = "keeps a value of this slot only in memory, after removing it from"
 
 
 def slot_text(run: Run, given: object, where: str) -> str:
@@ -78,6 +83,11 @@ def _report_about(slot: object, entry: Entry) -> Entry | None:
     return report if report and slot_from_json(report.get("slot")) == slot else None
 
 
+def _is_durable(call: HandlerCall, name: str) -> bool:
+    """Return whether a snapshot's item is in the storage, or is stored under its own name."""
+    return name.startswith("storage[") or stored_name(name) in call.after
+
+
 class _Finder:
     def __init__(self, story: Story, slot: object) -> None:
         self._slot, (self._log, self._index) = slot, log_and_index(slot)
@@ -93,21 +103,25 @@ class _Finder:
         is_about = has_event or self.is_in(messages) or any(map(self._is_changed_by, updates))
         return is_about and not call.is_of_client
 
-    def losses(self, call: HandlerCall) -> list[Update]:
-        """Return the changes that remove one of the slot's values from where it was. A step that
-        learns or answers a value may take it off a list of pending work.
+    def losses(self, call: HandlerCall) -> Iterator[tuple[str, Update]]:
+        """Yield the changes that lose one of the slot's values, each with the words for its mark.
+
+        A value is not lost if the node still holds it, unless only a volatile copy remains of a
+        stored one. A step that learns or answers a value may take it off a list of pending work.
         """
-        subject, losses = self._subject, []
+        subject = self._subject
         stored = {stored_name(update.path[0]) for update in call.state_updates}
         for update in call.state_updates:
             removed = (subject.removed(update) & subject.tokens) - subject.decided_by(call)
             is_copy = update.path[0] in stored or is_in_queue(call, update)
-            if removed and not is_copy and self._is_changed_by(update):
-                losses.append(update)
-        return losses
-
-    def replaces(self, update: Update) -> bool:
-        return bool(self._subject.gained(update))
+            if not removed or is_copy or not self._is_changed_by(update):
+                continue
+            if removed - subject.held_after(call):
+                yield _REPLACES if subject.gained(update) else _DROPS, update
+            elif _is_durable(call, update.path[0]):
+                durable = [one for name, one in call.after.items() if _is_durable(call, name)]
+                if removed - subject.tokens_in(durable):
+                    yield _REPLACES if subject.gained(update) else _UNSTORES, update
 
     def _is_changed_by(self, update: Update) -> bool:
         """Prefer values to keys, because the indexes of a log may be offset from its slots."""
@@ -138,12 +152,10 @@ class _SlotWriter(StepWriter):
         self._finder = finder
 
     def effects(self, call: HandlerCall) -> list[str]:
-        dropped, replaced = dict[str, None](), dict[str, None]()
-        for update in self._finder.losses(call):
-            (replaced if self._finder.replaces(update) else dropped)[update.attribute] = None
-        marks = [f"! drops a value of this slot from {join_names(dropped)}"] if dropped else []
-        if replaced:
-            marks.append(f"! replaces a value of this slot in {join_names(replaced)}")
+        attributes = defaultdict[str, dict[str, None]](dict)
+        for words, update in self._finder.losses(call):
+            attributes[words][update.attribute] = None
+        marks = [f"! {words} {join_names(attributes[words])}" for words in sorted(attributes)]
         return [*marks, *super().effects(call)]
 
     def _line_of(self, call: HandlerCall, update: Update) -> str:

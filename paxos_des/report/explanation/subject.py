@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from paxos_des.names import NODE_NAME, group_of
 from paxos_des.node.values.classes import MAPPINGS
 from paxos_des.report.differences import Update
-from paxos_des.report.snapshots import ABSENT, parts_of, scalars_in
+from paxos_des.report.snapshots import ABSENT, is_variable, parts_of, scalars_in
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.vote_words import report_in
 from paxos_des.report.wording import Entry
@@ -84,6 +84,14 @@ class Subject:
     def drops(self, update: Update) -> bool:
         return not self.tokens.isdisjoint(self.removed(update))
 
+    def held_after(self, call: HandlerCall) -> Tokens:
+        """Return what a node holds after a step. A local variable counts only if the step moves a
+        value into it, because a variable that is no longer used keeps its last value.
+        """
+        state = [value for name, value in call.after.items() if not is_variable(name)]
+        moved = _NONE.union(*map(self.gained, call.lasting_updates)) - self.tokens_in(call.message)
+        return moved.union(*map(self.tokens_in, state))
+
     def gained(self, update: Update) -> Tokens:
         old, new = self._sides(update)
         return new - old
@@ -104,7 +112,10 @@ class Subject:
         return _NONE.union(answered, *map(self.decided_in, call.learned))
 
     def decided_in(self, event: LearnEvent) -> Tokens:
-        return self.tokens_in(_of_json(event.value))
+        return self.recorded_tokens(event.value)
+
+    def recorded_tokens(self, value: Any) -> Tokens:
+        return self.tokens_in(_of_json(value))
 
 
 def _of_json(value: Any) -> Any:

@@ -181,3 +181,30 @@ def test_a_failing_run_prints_its_summary_and_commands_that_work(tmp_path, monke
     assert set(in_process("show", *options)[1].splitlines()) <= set(printed.splitlines())
     commands = re.findall(r"(?m)^inspect +paxos-des (.*)", printed)
     assert [in_process(*shlex.split(command))[0] for command in commands] == [0, 0]
+
+
+class MovesItsValue(Node):
+    """Passes a value from a buffer through a local batch into its log, and then loses it."""
+
+    def run(self):
+        self.buffer, self.waiting = ["x"], ["x"]
+        self.learned(0, "x")
+        yield self.sleep(0.01)
+        self.waiting.clear()  # the buffer has it too
+        yield self.sleep(0.01)
+        batch, self.buffer = self.buffer, ["y"]
+        yield self.sleep(0.01)
+        self.storage["log"], self.cache = tuple(batch), list(batch)
+        yield self.sleep(0.01)
+        self.storage["log"] = ()
+        yield self.sleep(0.01)
+        self.cache.clear()  # `batch` is never used again
+
+
+def test_a_value_is_marked_only_if_its_last_copy_or_its_last_stored_copy_goes():
+    keys = {"nodes": 1, "requests": 0, "horizon": "1s", "stop_when": "horizon"}
+    run = simulate(Scenario(protocol=MovesItsValue, **keys), schedule=())
+    steps = re.split(r"(?m)^#", run.explain(slot=0))[1:]
+
+    marks = [re.findall(r"! (\w+) .* (\S+)\n", step) for step in steps]
+    assert marks == [[], [], [], [], [("keeps", "storage['log']")], [("drops", "cache")]]
