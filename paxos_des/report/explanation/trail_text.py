@@ -69,7 +69,8 @@ class TrailWriter(StepWriter):
             is_stored = update.is_stored or stored_name(update.path[0]) in call.after
             return is_stored or self._subject.is_about(update)
         is_flag = not (update.keys or call.learned) and isinstance(update.new, int | str)
-        return is_flag and update.path in self._read_later(call)
+        is_role = call in trail.first_election and isinstance(update.new, bool | str)
+        return is_flag and (is_role or update.path in self._read_later(call))
 
     def _held_vote(self, promise: HandlerCall) -> Iterator[str]:
         """Yield what the sender of a promise has voted for: as it reports it, or else stores it."""

@@ -62,6 +62,7 @@ class VoteTrail:
         self.setters: list[HandlerCall] = []  # the steps whose ballots a later one reads
         self.variables: set[str] = set()  # of processes, if the setters keep a ballot there
         self.proposing: list[HandlerCall] = []  # ends phase 1, or else proposes the later value
+        self.first_election: list[HandlerCall] = []  # ends phase 1 of the earlier ballot
         self.reuses_ballot = False  # one leader sends both values in the same ballot
         made = reports_before(story, "PromiseMade", len(story.entries), story.violated_slot)
         self._promises = {story.recorder.owner(entry["index"]) for entry in made}
@@ -134,6 +135,9 @@ class VoteTrail:
         self.proposing = later.phase_1_end or [later.proposal]
         if promisers.isdisjoint(promise.node for promise in earlier.promises):
             self.senders += earlier.phase_1_end  # either may lack a quorum
+        elif earlier.learning and not self._story.reader.acceptors:
+            self.first_election = earlier.phase_1_end  # no ballot table shows it
+            self.senders += self.first_election
         for promise in earlier.promises:  # a restart may have erased it
             for call in (*later.promises, *later.votes):
                 is_later = call.node == promise.node and call.number > promise.number

@@ -96,7 +96,8 @@ def test_the_built_in_paxos_is_told_in_the_same_way():
     run = Failure.load(schedule_path("proposes-first-reported-vote")).replay()
     steps = [one for one in assert_explained(run).moments if one.call]
 
-    assert [one.call.kind for one in steps] == ["Accept", "Prepare", "Prepare", "Promise"]
+    kinds = ["Accept", "Prepare", "Prepare", "Promise", "Accepted"]
+    assert [one.call.kind for one in steps] == kinds
     assert all(one.texts[1].startswith("has votes[0] = ") for one in steps[1:3])
 
 
