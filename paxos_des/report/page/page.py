@@ -9,7 +9,7 @@ underscore. The local variables of processes come last. Long lists show at most 
 items. `↺` marks a message from a node to itself.
 
 In the ballot table, promises that cover all slots appear only for the slot that is shown first.
-If its cells are too narrow for the values, they have letters: see `values.py`.
+If its cells are too narrow for the values, they have letters: see `value_numbers.py`.
 
 A report includes the code of the counterexample and of up to 300 other steps: the last ones before
 the violation, or the first ones of a passing run. It includes fewer if the run is long or the nodes
@@ -45,7 +45,7 @@ from paxos_des.report.layout import highlight, with_unbreakable_values
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
 from paxos_des.report.page.pending_writes import pending_writes
 from paxos_des.report.page.size_limit import check_report_size, warn_if_slow
-from paxos_des.report.page.values import PageValues
+from paxos_des.report.page.value_numbers import PageValues
 from paxos_des.report.page.what_if import Alternative, alternatives_of, difference_of, outcome
 from paxos_des.report.picture import Picture, picture_of, title_of
 from paxos_des.report.story.reader import Step, round_order, slot_order
