@@ -9,7 +9,8 @@ from paxos_des.cluster.cluster import keys_without_nemesis
 from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.failures import fault_of
+from paxos_des.search.failures import Failure, fault_of
+from paxos_des.search.failures.searched import scenario_as_searched
 from paxos_des.search.shrinking.ddmin import without
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import (
@@ -47,6 +48,27 @@ def may_come_closer(scenario: Scenario) -> bool:
     need it to recover from one damage before the next.
     """
     return sum(one.kind in DAMAGING for one in scenario.faults) <= 1
+
+
+def has_drawn_requests(failure: Failure) -> bool:
+    """Return whether the script of a failure consists of timed requests that the search has added.
+    They may move with the faults, whereas a user's script keeps its times.
+    """
+    script = [fault for fault in failure.scenario.faults if fault.is_scripted]
+    if not script or any(fault.kind != "request" or fault.trigger for fault in script):
+        return False
+    return not any(fault.is_scripted for fault in scenario_as_searched(failure).faults)
+
+
+def script_without_period(scenario: Scenario, start_us: int, length_us: int) -> Scenario:
+    """Remove the scripted requests of a period, and move the later ones up."""
+    faults = []
+    for fault in scenario.faults:
+        if not fault.is_scripted or fault.at_us < start_us:
+            faults.append(fault)
+        elif fault.at_us >= start_us + length_us:
+            faults.append(replace(fault, at_us=fault.at_us - length_us))
+    return scenario.derive(faults=tuple(faults))
 
 
 def without_period(fault: Fault, start_us: int, length_us: int) -> Fault | None:

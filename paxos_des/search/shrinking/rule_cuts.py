@@ -29,7 +29,6 @@ from paxos_des.search.shrinking.alignment import (
 from paxos_des.search.shrinking.cuts import LONG
 from paxos_des.search.shrinking.loss_rules import Losses, Transmission, injections, scope_of
 from paxos_des.search.shrinking.oracle import FailingSchedule
-from paxos_des.search.shrinking.scenario_passes import with_end
 from paxos_des.sim.choices import Choice, ChoiceKey, Name, category_of
 
 MISMATCH = 3
@@ -41,9 +40,6 @@ BLAME_EVENTS = 120
 """What leads a run astray has mostly happened within this many events before."""
 OUTAGES_MAX = 12
 """Rules that are tried alone."""
-PERIOD_RUNS = 20
-"""`cut_periods` ends when it has taken the events of this many runs without shortening the run by a
-tenth."""
 NOTABLE = 0.2
 """Below this weight, the times of a group are all so near their defaults that fewer are needed."""
 
@@ -127,27 +123,6 @@ class RuleAligner(Aligner):
             return failing
         return self._oracle.still_fails(ruled.scenario, ruled.schedule) or failing
 
-    def cut_periods(self, failing: FailingSchedule) -> FailingSchedule:
-        """Remove long periods. Few such cuts keep the failure, but each is cheaper than a whole
-        run, and one success removes more than dozens of cuts of overrides do.
-        """
-        oracle, (run, latest) = self._oracle, self._record(failing)
-        began_at = oracle.events
-        while latest and latest.events > LONG:
-            if oracle.events - began_at > PERIOD_RUNS * latest.events:
-                break
-            cut = self._long_period(latest)
-            other = self._after(cut, latest, run)
-            found = self._try(cut, latest, other, latest.events)
-            if found is None or found.events >= latest.events or found.size > latest.size:
-                continue
-            run, latest = other, found
-            if 10 * latest.events < 9 * failing.events:
-                scenario = with_end(latest.scenario, latest.at_us)
-                failing = oracle.still_fails(scenario, latest.schedule) or failing
-                began_at = oracle.events
-        return failing
-
     def try_outages(self, failing: FailingSchedule) -> FailingSchedule:
         """Try one long rule in a calm run. A run is often long because its bug needs a node to miss
         something for long, which random losses only bring about with hundreds of overrides.
@@ -201,7 +176,7 @@ class RuleAligner(Aligner):
             return self._long_period(failing, halvings=self._random.randrange(4))
         return Cut(part)
 
-    def _long_period(self, failing: FailingSchedule, halvings: int = 0) -> Cut:
+    def _long_period(self, failing: FailingSchedule, halvings: int) -> Cut:
         """Return the removal of 10 to 90% of a run. After a round length, periodic timers keep
         their phase.
         """
