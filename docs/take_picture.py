@@ -61,10 +61,10 @@ def draw_sweep() -> None:
 
 
 def draw_readme() -> None:
-    """Write the figure of the README's sweep, with its own command."""
-    (line,) = re.findall(r"(?m)^\$ paxos-des (sweep .*)", README.read_text(encoding="utf-8"))
-    command = [sys.executable, "-m", "paxos_des", *line.split()]
-    subprocess.run(command, cwd=PICTURE.parent, check=True)  # noqa: S603 - our own page
+    """Write the figures of the README's sweeps, with their own commands."""
+    for line in re.findall(r"(?m)^\$ paxos-des (sweep .*)", README.read_text(encoding="utf-8")):
+        words = line.replace("--plot ", "--plot docs/images/").split()
+        subprocess.run([sys.executable, "-m", "paxos_des", *words], cwd=README.parent, check=True)  # noqa: S603 - our own page
 
 
 if __name__ == "__main__":

@@ -16,7 +16,18 @@ from pathlib import Path
 
 import pytest
 from excerpts import is_shown
-from pages import BLOCK, DOCS, README, ROOT, apply_diff, blocks, changed, commands, type_all
+from pages import (
+    BLOCK,
+    DOCS,
+    README,
+    ROOT,
+    apply_diff,
+    blocks,
+    changed,
+    commands,
+    copy_readme_files,
+    type_all,
+)
 from shell import in_process
 
 from paxos_des import Scenario, simulate
@@ -122,6 +133,7 @@ EXPECTED = {
     "README": [
         Example("test_agreement.py", "1 passed"),
         Example("sweep", "5 acceptors", availability=[100, 100, 100, 0]),
+        Example("yearly.toml", "no quorum … 46.7 min", {"3,5,7": "3", "--plot downtime.png": ""}),
     ],
     "hypothesis": [
         Example("test_leaders.py", f"{DISAGREES} … paxos-des replay … 1 failed"),
@@ -151,6 +163,14 @@ EXPECTED = {
         # After the election, two failed acceptors add less than a millisecond.
         Example("compare", re.compile(r"(?m)^0 +2 +\d{3}\.0 ")),
         Example("plan.toml", "2 runs: 2 ok", {"toml": "toml --vary acceptors=3 --vary drop=0.1"}),
+        Example(
+            "regions.toml",
+            re.compile(r"no quorum.*\n3 .* 47\.3 min"),
+            {
+                "experiments/raft/raft.py:Raft": "multi.py --set random_failures.0.node=acceptor-*",
+                "nodes=3,5": "acceptors=3 --set leaders=3",
+            },
+        ),
     ],
     "recipes": [
         Example("Frankfurt", f"{OK} … answered 100 requests"),
@@ -328,6 +348,7 @@ def project(tmp_path, monkeypatch):
     for name, text in (files | {"pytest.ini": "[pytest]\naddopts = --hypothesis-seed=1"}).items():
         Path(name).write_text(text, encoding="utf-8")
     shutil.copytree(ROOT / "experiments/raft", "experiments/raft")
+    copy_readme_files(tmp_path)
     yield
     for name, module in list(sys.modules.items()):
         if str(vars(module).get("__file__")).startswith(str(tmp_path)):

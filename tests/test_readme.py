@@ -3,7 +3,17 @@
 import re
 
 import pytest
-from pages import CONFTEST, README, ROOT, assert_current, blocks, commands, follow, type_all
+from pages import (
+    CONFTEST,
+    README,
+    ROOT,
+    assert_current,
+    blocks,
+    commands,
+    copy_readme_files,
+    follow,
+    type_all,
+)
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
@@ -47,6 +57,7 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
 @pytest.mark.snapshot
 def test_a_reader_who_follows_it_sees_what_it_shows_and_says(tmp_path, pytestconfig):
     (tmp_path / "conftest.py").write_text(CONFTEST, encoding="utf-8")
+    copy_readme_files(tmp_path)
     assert_current(ROOT / "README.md", follow(README, tmp_path), pytestconfig)
 
     assert (tmp_path / "failed-acceptors.png").is_file()

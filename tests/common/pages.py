@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -67,6 +68,12 @@ def starters_in(folder: Path) -> dict[str, str]:
     """Return the protocols that `init` has written, by their paths in the folder."""
     paths = [*folder.glob("multi.py"), *folder.glob("*/multi.py")]
     return {str(path.relative_to(folder)): path.read_text(encoding="utf-8") for path in paths}
+
+
+def copy_readme_files(folder: Path) -> None:
+    """Put the files of a clone that the README's commands read into a folder."""
+    (folder / "docs").mkdir()
+    shutil.copy(ROOT / "docs" / "yearly.toml", folder / "docs")
 
 
 def commands(text: str) -> list[str]:

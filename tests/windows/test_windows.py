@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from excerpts import is_shown
-from pages import BLOCK, README, ROOT, apply_diff, blocks, commands, starters_in
+from pages import BLOCK, README, ROOT, apply_diff, blocks, commands, copy_readme_files, starters_in
 from programs import results_of
 from windows.linux_results import FOLDER, RUNS, SEARCHES, digest_of
 
@@ -76,6 +76,7 @@ def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
     (test,) = blocks("python", README)
     (tmp_path / "test_agreement.py").write_text(test, encoding="utf-8")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
+    copy_readme_files(tmp_path)
     for name in ("raft", "pysyncobj"):
         shutil.copytree(ROOT / "experiments" / name, tmp_path / "experiments" / name)
 
@@ -94,7 +95,7 @@ def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
     codes, outputs = zip(*results, strict=True)
 
     printed = " ".join(" ".join(outputs).split())
-    assert codes == (0, 0, 1, 1, 0, 0, 0, 0, 1), printed
+    assert codes == (0, 0, 1, 1, 1, 0, 0, 0, 0, 0, 1), printed
     assert is_shown("".join(blocks("text", README)), printed), printed
     assert SAME in outputs[-1]
     assert SAME in outputs[3]  # the replay before the fix
