@@ -35,7 +35,7 @@ class Side(NamedTuple):
     election: HandlerCall | None
 
 
-def sides_of(
+def disagreeing_sides(
     learned: Sequence[Entry], story: Story, subject: Subject, slot_steps: SlotSteps
 ) -> Iterator[Side]:
     """Yield a side for each `learn` entry of a disagreement, in the order of the entries."""

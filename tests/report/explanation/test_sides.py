@@ -103,8 +103,10 @@ def found_in(protocol, **keys):
 
 @pytest.mark.parametrize("protocol", [Flagged, Counted, Sequential])
 def test_each_side_has_its_election_and_the_step_in_which_its_value_appears(protocol):
-    calls = found_in(protocol, nodes=4).found.calls
+    found = found_in(protocol, nodes=4).found
+    calls = found.calls
 
+    assert [call.message for call in found.elections] == [Note("back")] * 2
     elected = [call.node for call in calls if call.message == Note("back")]
     creating = [it.node for it in calls if it.after.get("entry") != it.before.get("entry")]
     assert sorted(elected) == sorted(creating) == ["node-0", "node-1"]
@@ -145,7 +147,7 @@ class Recovers(Node):
     def on_timer(self, timer):
         votes = {0: ["first"], 1: ["one", "other"], 2: ["last"]}
         if timer == "learn":
-            self.learned(1, self.log[1])
+            self.learned(1, list(self.log.values())[1])
             return
         for slot, values in votes.items():
             best = min(values) if self.name == "node-0" and len(values) > 0 else max(values)
