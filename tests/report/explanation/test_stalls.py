@@ -284,7 +284,7 @@ def test_the_page_has_the_table_and_opens_at_the_last_progress():
     (encoded,) = re.findall(r'<script id="data" type="[^"]*">([^<]*)</script>', page)
     run = json.loads(decompress(b64decode(encoded)))["runs"][0]
 
-    assert "<td>node-0</td><td>lead.append</td>" in page
+    assert re.search("<td>node-0</td><td[^>]*>lead.append</td>", page)
     assert sum(run["time"][: run["start"] + 1]) == 50_000
 
 
