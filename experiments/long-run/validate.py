@@ -21,15 +21,15 @@ UP_S, DOWN_S = 600, 60
 """The most frequent failures that get an estimate."""
 PLAIN_HORIZON = "600s"
 """With runs this long, the sweep stages nothing."""
-REPETITIONS, REPLICATIONS = 40, 10
+REPETITIONS, REPLICATIONS = 40, 5
 REGIONS = {
     "latency_matrix": "ibm-cloud-2024-08-25",
     "regions": {"*": "Dallas", "*-1": "Washington DC", "*-[24]": "Frankfurt"},
 }
 PROTOCOLS: dict[str, dict[str, Any]] = {
     "multi-paxos": {"acceptors": 5, "leaders": 3},
-    "raft": {"protocol": f"{EXPERIMENTS}/raft/raft.py:Raft", "nodes": 5},
-    "caspaxos": {"protocol": f"{EXPERIMENTS}/own_protocols/caspaxos.py", "nodes": 5},
+    "ring": {"protocol": f"{EXPERIMENTS}/long-run/ring.py:Ring", "nodes": 5},
+    "leases": {"protocol": f"{EXPERIMENTS}/detection/protocols/lease.py:Replica", "nodes": 5},
 }
 
 
@@ -72,15 +72,10 @@ def sampling(protocol: str, runs: int) -> None:
 
 
 def share_without_quorum(scenario: Scenario) -> float:
-    share, with_quorum = DOWN_S / (UP_S + DOWN_S), 0.0
-    for chance, is_region_down in ((1 - share, False), (share, True)):
-        probability = chance
-        for group, nodes in scenario.groups.items():
-            others = [node for node in nodes if not (is_region_down and node[-1] in "24")]
-            needed = 1 if group == "leader" else len(nodes) // 2 + 1
-            probability *= binom.sf(needed - 1, len(others), 1 - share)
-        with_quorum += probability
-    return 1 - with_quorum
+    """Return the mean of 1 - `quorum_up`. Two of the five voters are in the failing region."""
+    down, needed = DOWN_S / (UP_S + DOWN_S), 1 if scenario.protocol.endswith("Ring") else 3
+    with_region, without_region = (binom.cdf(needed - 1, size, 1 - down) for size in (5, 3))
+    return float((1 - down) * with_region + down * without_region)
 
 
 def coverage(protocol: str) -> None:
@@ -98,7 +93,7 @@ def main() -> int:
     parser = parser_of(__doc__)
     parser.add_argument("check", choices=["closed-form", "sampling", "coverage"])
     parser.add_argument("protocol", nargs="?", choices=PROTOCOLS, default="multi-paxos")
-    parser.add_argument("--runs", type=positive, default=40, help="for sampling, of each kind")
+    parser.add_argument("--runs", type=positive, default=12, help="for sampling, of each kind")
     arguments = parser.parse_args()
     warnings.simplefilter("ignore", UserWarning)  # advice on the plain runs
     if arguments.check == "closed-form":

@@ -292,3 +292,12 @@ def test_rerun_and_the_worst_command_give_the_run_with_the_outages(tmp_path):
     assert len(run.scenario.faults) > 2
     assert json.loads(again)["digest"] == run.digest
     assert document["points"][0]["downtime_high_us"] is None  # one run gives no interval
+
+
+def test_workers_give_the_same_estimates():
+    machines = entry("acceptor-*")
+    scenario = yearly("multi-paxos", machines, acceptors=1, leaders=1, arrival_rate=1)
+
+    alone, shared = (swept(scenario, replications=6, jobs=jobs) for jobs in (1, 2))
+
+    assert list(shared["downtime_us"]) == list(alone["downtime_us"])
