@@ -143,6 +143,7 @@ def test_a_search_makes_the_planned_kinds_and_names_each_key_that_removes_one():
     assert document["kinds"].keys().isdisjoint(document["ruled_out"])
     assert document["ruled_out"]["log gaps"] == ["drop"]
     assert document["ruled_out"]["held messages"] == ["drop", "nemesis.every"]
+    assert document["ruled_out"]["takeovers"] == ["nemesis.every"]
 
 
 @pytest.mark.quality
@@ -166,7 +167,7 @@ class Plain(Runs):
 def test_a_new_kind_needs_only_a_row(monkeypatch, stage):
     monkeypatch.setitem(KINDS, "new", RunKind(stage, 1_000, Plain, (), "a plain run"))
 
-    assert fuzz(protocol=Echo, seeds=28, requests=2, nodes=3, **{"nemesis.until": "300ms"}).kinds[
+    assert fuzz(protocol=Echo, seeds=30, requests=2, nodes=3, **{"nemesis.until": "300ms"}).kinds[
         "new"
     ]
 

@@ -197,7 +197,7 @@ class Server(Node):
             self.load(image)
             self.synced, self.is_image_unsaved = 0, True
         self.match = max(self.match, image.index)
-        self.acknowledge(is_hasty=self.bug == "acks-unsaved-image")
+        self.acknowledge()
 
     def acknowledge(self, *, is_hasty=False):
         if self.match > self.synced:
