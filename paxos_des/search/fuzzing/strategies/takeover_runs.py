@@ -68,9 +68,6 @@ class BackgroundTakeovers(Takeovers):
         super()._end_takeover()
         self._is_protected = False  # no task disturbs this takeover
 
-    def _may_disturb(self, node: NodeId) -> bool:
-        return not (self._is_protected or node in self._hidden) and self._is_active()
-
     # The overlap.
 
     def _on_task(self, node: NodeId, cue: tuple[str, str]) -> None:
@@ -87,7 +84,7 @@ class BackgroundTakeovers(Takeovers):
             self._pause(node, self._random.choice(soon_us or [2 * self._trip_us]))
 
     def _may_pause(self, node: NodeId) -> bool:
-        is_allowed = self._allowed.may_pause and self._may_disturb(node)
+        is_allowed = self._allowed.may_pause and not (self._is_protected or node in self._hidden)
         return is_allowed and self._may_crash(node) and self._may_stop(node, "pause")
 
     def _pause(self, node: NodeId, pause_us: int) -> None:
@@ -109,7 +106,10 @@ class BackgroundTakeovers(Takeovers):
     def _after_write(self, write: NodeWrite) -> None:
         node = write.node
         outbox, tasks = self._cluster.machines[node].outbox, write.overlaps | self._work.tasks(node)
-        if not (outbox and tasks and self._is_due((write.item, tasks)) and self._may_disturb(node)):
+        if not (outbox and tasks and self._is_due((write.item, tasks))) or self._is_protected:
+            return
+        # A decision often hides a node just after it has paused for a chore.
+        if node in self._hidden and not write.is_of_chore:
             return
         if outbox.is_pending:
             outbox.notify(partial(self._restart_to_lead, node))
