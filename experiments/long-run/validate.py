@@ -30,6 +30,7 @@ PROTOCOLS: dict[str, dict[str, Any]] = {
     "multi-paxos": {"acceptors": 5, "leaders": 3},
     "ring": {"protocol": f"{EXPERIMENTS}/long-run/ring.py:Ring", "nodes": 5},
     "leases": {"protocol": f"{EXPERIMENTS}/detection/protocols/lease.py:Replica", "nodes": 5},
+    "raft": {"protocol": f"{EXPERIMENTS}/raft/raft.py:Raft", "nodes": 5},
 }
 
 
