@@ -23,7 +23,7 @@ COMPARED = 4
 """The other periods are each the best of so many random ones."""
 
 
-class PeriodEnd(NamedTuple):
+class Activity(NamedTuple):
     """A message is sent, a timer is set, or a write begins."""
 
     at_us: int
@@ -40,7 +40,7 @@ class Period(NamedTuple):
 class PeriodPicker:
     """Picks periods of one run. A moment describes the run for about `memory_us`."""
 
-    def __init__(self, moments: Sequence[PeriodEnd], memory_us: int, random: Random) -> None:
+    def __init__(self, moments: Sequence[Activity], memory_us: int, random: Random) -> None:
         self._moments, self._memory_us, self._random = moments, memory_us, random
         self._times_us = defaultdict[Hashable, list[int]](list)
         for moment in moments:

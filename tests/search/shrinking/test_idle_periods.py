@@ -9,7 +9,7 @@ from paxos_des.search import Failure, shrink
 from paxos_des.search.failures.possible_runs import is_possible
 from paxos_des.search.failures.searched import BEFORE_VARYING
 from paxos_des.search.shrinking.cuts import LONG
-from paxos_des.search.shrinking.periods import Moment, PeriodPicker
+from paxos_des.search.shrinking.periods import Activity, PeriodPicker
 from paxos_des.sim.choices import Random
 
 pytestmark = pytest.mark.usefixtures("no_fresh_process")
@@ -97,8 +97,8 @@ def test_the_requests_of_a_user_s_script_keep_their_times():
 
 
 def test_a_period_in_the_middle_ends_in_the_phase_in_which_it_began():
-    beats = [Moment(at_us, "beat") for at_us in range(1, 7_000, 10)]
-    renewals = [Moment(at_us, "renewal") for at_us in range(5, 7_000, 70)]
+    beats = [Activity(at_us, "beat") for at_us in range(1, 7_000, 10)]
+    renewals = [Activity(at_us, "renewal") for at_us in range(5, 7_000, 70)]
     picker = PeriodPicker(sorted(beats + renewals), 50, Random(0, "test"))
 
     periods = [picker.pick() for _ in range(12)]
