@@ -102,3 +102,30 @@ def test_no_linearizable_history_is_refuted():
                 refuted += 1
                 assert not is_linearizable(history, model), seed
     assert refuted > 20
+
+
+def counter(state, operation):
+    state = state or 0
+    return (state + operation[1], None) if operation[0] == "add" else (state, state)
+
+
+def stack(state, operation):
+    state = state or ()
+    return ((*state, operation[1]), None) if operation[0] == "add" else (state, state)
+
+
+@pytest.mark.usefixtures("impatient")
+def test_timeouts_that_do_the_same_are_not_counted_as_distinct(tmp_path):
+    adds = [("add", 1 + one % 2, "info", None) for one in range(30)]
+    path = saved(tmp_path, [*adds, ("read", None, "ok", 46)])
+
+    assert read_history(path, counter).check().verdict == "violated"
+
+
+@pytest.mark.usefixtures("impatient")
+def test_a_search_of_too_many_orders_ends_early(tmp_path):
+    adds = [("add", one, "info", None) for one in range(9)]
+    result = read_history(saved(tmp_path, [*adds, ("read", None, "ok", [99])]), stack).check()
+
+    assert result.verdict == "unknown"
+    assert result.steps < 1_000
