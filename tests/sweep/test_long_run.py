@@ -8,7 +8,7 @@ import pytest
 from shell import in_process
 
 from paxos_des import Node, Scenario, VoteCast
-from paxos_des.sweep import load_table, rerun, summarize, sweep
+from paxos_des.sweep import compare, load_table, rerun, summarize, sweep
 
 YEAR_S = 365 * 86_400
 DOWN = 48 / (8760 + 48)
@@ -301,3 +301,16 @@ def test_workers_give_the_same_estimates():
     alone, shared = (swept(scenario, replications=6, jobs=jobs) for jobs in (1, 2))
 
     assert list(shared["downtime_us"]) == list(alone["downtime_us"])
+
+
+def test_the_mean_availability_is_that_of_the_long_run():
+    table = sweep({"nodes": [3, 5]}, yearly(Majority), replications=2, diagnose=False)
+    points = summarize(table)
+    exact = [1 - at_least_down(2, 3), 1 - at_least_down(3, 5)]
+
+    assert list(points["availability"]) == pytest.approx(exact, abs=3e-7)
+    assert list(summarize(table, "availability")["estimate"]) == list(points["availability"])
+    assert (points["availability_low"] < points["availability"]).all()
+    assert points["quorum_up"].isna().all()
+    (gain,) = compare(table, "availability", by="nodes", base=3)["estimate"]
+    assert gain == pytest.approx(exact[1] - exact[0], rel=0.01)

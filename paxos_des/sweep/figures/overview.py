@@ -89,7 +89,7 @@ def plot_service(
     table: pd.DataFrame, varied: Sequence[str] | None = None, *, details: bool = False
 ) -> Figure:
     """Return a figure of what clients see: availability, and the 99th percentile of the latency.
-    If failures are rare, the downtime per year and its sources replace the availability.
+    If failures are rare, the downtime per year and its sources replace both.
 
     Extra panels show violations, custom metrics and, for a protocol without clients, decisions.
     Empty panels are omitted.
@@ -194,11 +194,11 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
         )
         return [one for one in found if not one.is_empty]
 
-    panels = measured("availability")
+    panels, is_yearly = measured("availability"), False
     if has_long_run(table):
         downtime = DowntimePanel(table, varied)
-        is_complete = downtime.points["estimate"].notna().all()
-        panels = [downtime] if is_complete else [downtime, *panels]
+        is_yearly = downtime.points["estimate"].notna().all()
+        panels = [downtime] if is_yearly else [downtime, *panels]
         details = False  # they are about the runs without a failure
     if details:
         if has_clients_share(table):
@@ -210,7 +210,8 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
             panels += measured("throughput")
         panels += measured("utilisation")
         panels += measured("latency_us", statistic="p50")
-    panels += measured("latency_us", statistic="p99")
+    if not is_yearly:  # over a year, other nodes lead than in the short runs
+        panels += measured("latency_us", statistic="p99")
     metrics = origin.get("metrics", ())
     if details and NO_ANSWER not in metrics:
         panels += measured(NO_ANSWER, statistic="max")
@@ -310,7 +311,7 @@ def _add_title(figure: Figure, table: pd.DataFrame, keys: Sequence[str]) -> None
     by = " and ".join(filter(None, (", ".join(others), last)))
     said = "; ".join((f"{subject}, by {by}", *_when_failed(provenance_of(table))))
     if has_long_run(table):
-        said = f"Downtime and latency, by {by}"
+        said = f"Downtime per year, by {by}"
     room = int(figure.get_figwidth() / LETTER_IN / 1.5)
     figure.suptitle(as_typed(folded(said, room)), size=11, weight="bold")
 
@@ -359,7 +360,7 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
     else:
         said.append("One run for each point, so there are no intervals.")
     if has_long_run(table):
-        said.append("The sources of downtime are not stacked; they add up to the total.")
+        said.append("The sources of downtime are not stacked, and negligible ones are omitted.")
     marks = "".join(one.get_title("left") + one.get_title("right") for one in figure.axes)
     said += [f"{mark}: {meaning}." for mark, meaning in _MARKS.items() if mark in marks]
     said += _remarks_on_load(table, varied)
