@@ -303,5 +303,6 @@ def test_an_adapter_that_never_answers_is_not_ok(failing):
 def test_searches_notice_an_adapter_that_never_answers(failing):
     scenario = failing(lambda _, library: library.divide(0))
     assert fuzz(scenario, range(3)).verdict == "unknown"
+    examples = runs(scenario, liveness_deadline="none")  # a liveness run would prove the stall
     with pytest.warns(UntestedWarning), pytest.raises(NotSimulatedError, match="no request is"):
-        settings(max_examples=3)(given(runs(scenario))(assert_histories_agree))()
+        settings(max_examples=3)(given(examples)(assert_histories_agree))()
