@@ -314,3 +314,13 @@ def test_the_mean_availability_is_that_of_the_long_run():
     assert points["quorum_up"].isna().all()
     (gain,) = compare(table, "availability", by="nodes", base=3)["estimate"]
     assert gain == pytest.approx(exact[1] - exact[0], rel=0.01)
+
+
+def test_a_placement_may_leave_a_failing_region_empty():
+    scenario = yearly(Majority, entry(), entry("Frankfurt", down="48h"), **THREE_CITIES)
+    placements = [{"*": "Dallas"}, THREE_CITIES["regions"]]
+    table = sweep({"regions": placements}, scenario, replications=1, error=["idle-setting"])
+    empty, used = summarize(table)["no_quorum_us"] / 1e6
+
+    assert empty == pytest.approx(YEAR_S * at_least_down(2, 3), rel=0.002)
+    assert used > 1.5 * empty
