@@ -23,8 +23,8 @@ lazy from tempfile import TemporaryDirectory
 
 import msgspec
 lazy from rich.console import Console
+lazy from rich.progress import BarColumn, TextColumn, TimeRemainingColumn
 lazy from rich.progress import Progress as Lines
-lazy from rich.progress import TextColumn, TimeRemainingColumn
 lazy from rich.table import Column, Table
 lazy from rich.text import Text
 
@@ -309,7 +309,9 @@ class Progress:
 
 
 @contextmanager
-def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
+def progress(
+    unit: str, every_s: float | None = None, *, has_bar: bool = False
+) -> Iterator[Progress]:
     """Provide a `Progress`; at a terminal, one line that changes."""
     if not sys.stderr.isatty():
         yield Progress(unit, every_s)
@@ -318,6 +320,7 @@ def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
     if console.is_dumb_terminal or not console.width:  # Rich takes COLUMNS=0 literally
         console.size = shutil.get_terminal_size()
     line = Lines(
+        *([BarColumn(bar_width=console.width // 4)] if has_bar else []),
         TextColumn("{task.description}", markup=False, table_column=Column(no_wrap=True)),
         TimeRemainingColumn(compact=True, table_column=Column(no_wrap=True)),
         console=console,
