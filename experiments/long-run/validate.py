@@ -19,8 +19,8 @@ EXPERIMENTS = Path(__file__).parents[1]
 YEAR_S, HOUR_S = 365 * 86_400, 3_600
 UP_S, DOWN_S = 600, 60
 """The most frequent failures that get an estimate."""
-PLAIN_HORIZON = "600s"
-"""With runs this long, the sweep stages nothing."""
+PLAIN_HORIZON = "1200s"
+"""With runs this long, the sweep stages nothing, and their start hardly counts."""
 REPETITIONS, REPLICATIONS = 40, 5
 REGIONS = {
     "latency_matrix": "ibm-cloud-2024-08-25",
@@ -61,7 +61,8 @@ def sampling(protocol: str, runs: int) -> None:
     but its mean is known, so it serves as a control variate.
     """
     scenario = scenario_with(PROTOCOLS[protocol] | REGIONS, UP_S, DOWN_S, "Frankfurt")
-    staged = summarize(swept(scenario, runs)).iloc[0]
+    table = swept(scenario, runs)
+    staged = summarize(table).iloc[0]
     found, low, high = staged[["downtime_us", "downtime_low_us", "downtime_high_us"]] / YEAR_S / 1e4
     print(f"estimate {found:.2f} ({low:.2f} to {high:.2f})", flush=True)
     plain = swept(scenario.replace(horizon=PLAIN_HORIZON), runs, seed=runs)
@@ -70,6 +71,7 @@ def sampling(protocol: str, runs: int) -> None:
     print(
         f"plain runs {late.mean():.2f} ± {2 * late.sem():.2f}; without a quorum {100 * exact:.2f}"
     )
+    print_coverage(table, late.mean() * YEAR_S * 1e4)
 
 
 def share_without_quorum(scenario: Scenario) -> float:
@@ -82,12 +84,16 @@ def share_without_quorum(scenario: Scenario) -> float:
 def coverage(protocol: str) -> None:
     """Repair within an hour, so that failovers and not the exact part dominate the estimate."""
     table = swept(scenario_with(PROTOCOLS[protocol], YEAR_S, HOUR_S), REPETITIONS * REPLICATIONS)
-    mean_us = table["downtime_us"].mean()
+    print_coverage(table, table["downtime_us"].mean())
+
+
+def print_coverage(table: pd.DataFrame, true_us: float) -> None:
+    """Split a sweep into small ones, and count the closed intervals that contain a value."""
     groups = summarize(table.assign(group=table["seed"] // REPLICATIONS), "downtime_us", by="group")
-    is_hit = (groups["low"] <= mean_us) & (mean_us <= groups["high"]) & (groups["high"] < inf)
-    low_s, high_s = groups[["low", "high"]].median() / 1e6
-    print(f"{is_hit.sum()} of {REPETITIONS} intervals contain {mean_us / 1e6:.2f} s")
-    print(f"median interval: {low_s:.2f} to {high_s:.2f} s")
+    is_hit = (groups["low"] <= true_us) & (true_us <= groups["high"]) & (groups["high"] < inf)
+    low, high = groups[["low", "high"]].median() / true_us
+    print(f"{is_hit.sum()} of {len(groups)} intervals contain {true_us / 1e6:,.2f} s")
+    print(f"the median interval goes from {low:.2f} to {high:.2f} times that")
 
 
 def main() -> int:
