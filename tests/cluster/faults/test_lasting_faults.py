@@ -514,3 +514,15 @@ def test_a_file_can_start_from_a_preset(tmp_path):
     assert scenario.given_keys == {"name", "requests", "nemesis"}
     path.write_text('from = "onw"\n')
     assert_refuses("did you mean 'own'", in_process("run", str(path)))
+
+
+def test_an_observer_that_inherits_the_handler_of_requests_is_told_why_it_is_needed():
+    class Voter(Node):
+        def on_request(self, request):
+            self.reply(request)
+
+    class Observer(Voter):
+        nodes_needed = 0
+
+    with pytest.raises(ScenarioError, match=r"Observer\.nodes_needed.*got 0.*on_request"):
+        Scenario(protocol={"voter": Voter, "observer": Observer})
