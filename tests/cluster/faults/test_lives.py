@@ -17,6 +17,7 @@ from paxos_des.errors import FailureError, ScenarioError
 from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import Choice, ChoiceKey, canonical_json
 from paxos_des.sim.describe import describe
+from paxos_des.testing import UntestedWarning
 
 ACCEPTORS = {
     "node": "acceptor-*",
@@ -258,7 +259,14 @@ def test_a_node_in_a_failing_region_keeps_its_own_failures_and_both_replay() -> 
     assert simulate(both.scenario, schedule=both.schedule).digest == both.digest
 
 
-@pytest.mark.parametrize("name", ["Tokyo", "primary"])
-def test_a_region_without_servers_is_refused(name: str) -> None:
+@pytest.mark.parametrize("name", ["Dalas", "primary"])
+def test_a_name_that_is_no_node_or_region_is_refused(name: str) -> None:
     with pytest.raises(ScenarioError, match="random_failures"):
         REGIONAL.replace(random_failures=[DALLAS | {"node": name}])
+
+
+def test_a_region_without_servers_fails_nothing_and_says_so() -> None:
+    with pytest.warns(UntestedWarning, match="Tokyo"):
+        run = simulate(REGIONAL.replace(random_failures=[DALLAS | {"node": "Tokyo"}]), seed=1)
+
+    assert befell(run, "crash") == []
