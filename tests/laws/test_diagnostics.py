@@ -384,11 +384,13 @@ def test_a_call_in_an_invariant_keeps_its_diagnostics(tool):
 @pytest.mark.parametrize(
     ("call", "jobs"),
     [
-        ("simulate('own', **KEYS)", 1),
+        pytest.param("simulate('own', **KEYS)", 1, marks=pytest.mark.quality),
         pytest.param("simulate('own', **KEYS)", 2, marks=pytest.mark.quality),
         ("fuzz('own', 2, jobs=1, **KEYS)", 1),
         ("assert_histories_agree(simulate('own', schedule=(), ignore=UNKNOWN, **KEYS))", 1),
-        ("Scenario.from_dict(dict(values=2), where='old')", 1),
+        pytest.param(
+            "Scenario.from_dict(dict(values=2), where='old')", 1, marks=pytest.mark.quality
+        ),
     ],
 )
 def test_a_call_in_a_callback_adds_nothing_to_the_outer_result(call, jobs):

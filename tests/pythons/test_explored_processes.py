@@ -140,7 +140,9 @@ def assert_outcomes_are_found(scenario, crashes, replays):
 
 
 @pytest.mark.parametrize("replays", [1, pytest.param(2, marks=pytest.mark.quality)])
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(
+    "seed", [*SEEDS[::2], *(pytest.param(one, marks=pytest.mark.quality) for one in SEEDS[1::2])]
+)
 def test_each_outcome_of_the_simulator_is_found_and_replays(seed, replays, tmp_path):
     assert_outcomes_are_found(program(seed, tmp_path), crashes=0, replays=replays)
 

@@ -81,6 +81,7 @@ def test_a_violation_is_shown_once_as_small_as_shrinking_makes_it(
         assert describe(override) in str(error)
 
 
+@pytest.mark.unbudgeted("main use")
 def test_a_property_of_the_user_keeps_few_overrides() -> None:
     def ends_early(run: Run) -> None:
         assert run.stats.simulated_us < 150_000

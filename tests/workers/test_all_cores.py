@@ -142,7 +142,8 @@ def test_no_more_rounds_than_jobs_are_tried_at_a_time_while_this_process_has_one
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize(
-    ("run_s", "replications", "shared_rows"), [(0.1, 4, 0), (10, 1, 2), (10, 4, 12)]
+    ("run_s", "replications", "shared_rows"),
+    [(0.1, 4, 0), (10, 1, 2), pytest.param(10, 4, 12, marks=pytest.mark.quality)],
 )
 def test_workers_join_a_sweep_if_enough_work_is_left(monkeypatch, run_s, replications, shared_rows):
     runs = []
