@@ -109,7 +109,8 @@ def assert_merging_loses_nothing(scenario, monkeypatch, **scope):
 @pytest.mark.parametrize(
     ("seed", "timeouts"),
     [
-        *((seed, 1) for seed in SEEDS),
+        *((seed, 1) for seed in SEEDS[::2]),
+        *(pytest.param(seed, 1, marks=pytest.mark.quality) for seed in SEEDS[1::2]),
         *(pytest.param(seed, 2, marks=pytest.mark.quality) for seed in SEEDS if seed % 3),
     ],
 )

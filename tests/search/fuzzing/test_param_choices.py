@@ -93,7 +93,7 @@ def test_each_value_gets_its_own_time_scale():
     assert slow.horizon_us >= 10 * quick.horizon_us
 
 
-@pytest.mark.parametrize("is_drawn", [True, pytest.param(False, marks=pytest.mark.quality)])
+@pytest.mark.parametrize("is_drawn", [pytest.param(True, marks=pytest.mark.quality), False])
 def test_hypothesis_tries_the_values_that_the_user_has_not_set(is_drawn):
     keys = {"protocol": Pinger, "params": {"size": 4}, "requests": 0, "horizon": "200ms"}
 
