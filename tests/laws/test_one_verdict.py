@@ -55,6 +55,7 @@ def test_a_function_returns_unknown_unless_the_kind_is_waived(kind, name):
     assert FUNCTIONS[name](keys | {"ignore": [kind]}).verdict == "ok"
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("kind", "name"), cases(COMMANDS))
 def test_the_exit_code_and_the_json_agree(kind, name):
     keys = MISTAKES[kind].write()

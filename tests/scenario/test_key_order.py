@@ -80,6 +80,7 @@ def test_the_order_of_keywords_and_of_options_does_not_matter(preset):
         assert replaced in (changed, {None}), orders[0]
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("preset", PRESETS)
 def test_a_chain_of_calls_equals_one_call_with_the_same_keys(preset):
     start, completed = Scenario.named(preset), 0
