@@ -39,7 +39,7 @@ class Codec:
 
 def _shared_object(address: int) -> object:
     """Mark a reference in a pickle. `_Unpickler` replaces this function with a lookup."""
-    raise NotImplementedError(address)
+    raise NotImplementedError(address)  # only its name is pickled, so it is never called
 
 
 class _Pickler(pickle.Pickler):

@@ -71,7 +71,7 @@ PIECES = (
     "if 'NAME' == 'first' and self.other.is_alive:\n    self.other.interrupt()",
     "self.say(int(x))",
 )
-SEEDS = range(sized(ci=24, full=400))  # enough for each piece to occur in a program
+SEEDS = range(sized(ci=24, full=400))  # with `make quality`, each piece occurs in a program
 
 
 def program(seed, directory):
@@ -106,11 +106,11 @@ def assert_merging_loses_nothing(scenario, monkeypatch, **scope):
     assert outcomes(merged) == outcomes(explore(scenario, **scope, full=True))
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(
     ("seed", "timeouts"),
     [
-        *((seed, 1) for seed in SEEDS[::2]),
-        *(pytest.param(seed, 1, marks=pytest.mark.quality) for seed in SEEDS[1::2]),
+        *((seed, 1) for seed in SEEDS),
         *(pytest.param(seed, 2, marks=pytest.mark.quality) for seed in SEEDS if seed % 3),
     ],
 )
@@ -140,10 +140,9 @@ def assert_outcomes_are_found(scenario, crashes, replays):
         assert found.failure.replay().verdict == "violated"
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("replays", [1, pytest.param(2, marks=pytest.mark.quality)])
-@pytest.mark.parametrize(
-    "seed", [*SEEDS[::2], *(pytest.param(one, marks=pytest.mark.quality) for one in SEEDS[1::2])]
-)
+@pytest.mark.parametrize("seed", SEEDS)
 def test_each_outcome_of_the_simulator_is_found_and_replays(seed, replays, tmp_path):
     assert_outcomes_are_found(program(seed, tmp_path), crashes=0, replays=replays)
 
