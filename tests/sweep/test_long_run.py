@@ -208,6 +208,63 @@ def test_the_runs_wait_for_a_slow_replacement(polls):
     assert table["downtime_doubt"].isna().all()
 
 
+class Counts(Spare):
+    """It counts missed heartbeats."""
+
+    def on_start(self):
+        super().on_start()
+        self.missed = dict.fromkeys(self.helpers, 0)
+
+    def hear(self, name):
+        self.heard[name] = self.now
+
+    def on_timer(self, name):
+        super().on_timer(name)
+        for helper in self.helpers if self.name == "node-0" else ():
+            self.missed[helper] = 0 if self.is_alive(helper) else self.missed.get(helper, 0) + 1
+            if self.missed[helper] > self.params["after"]:
+                self.replace(helper)
+
+
+class Checkpoints(Majority):
+    """It has slow work that no failure causes."""
+
+    def on_start(self):
+        super().on_start()
+        self.saved_at = self.now
+
+    def on_request(self, request):
+        if self.now - self.saved_at > 2_000:
+            self.saved_at = self.storage["checkpoint"] = self.now
+        super().on_request(request)
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_the_runs_wait_for_a_replacement_that_no_timer_announces():
+    keys = {"nodes": 4, "params": {"polls": True, "after": 150}, "request_timeout": "20s"}
+    table = swept(yearly(Spare, entry("node-[1-3]"), arrival_rate=1, **keys), replications=3)
+
+    assert seconds(table)["downtime"] < 30
+    assert table["downtime_doubt"].isna().all()
+
+
+@pytest.mark.unbudgeted("fixed bug")
+@pytest.mark.parametrize(
+    ("protocol", "params"),
+    [(Spare, {"polls": True, "after": 1_800}), (Counts, {"after": 600})],
+    ids=["clock", "counter"],
+)
+def test_polling_that_is_too_slow_to_wait_for_opens_the_interval(protocol, params):
+    keys = {"nodes": 4, "params": params, "arrival_rate": 1, "request_timeout": "2s"}
+    found = seconds(swept(yearly(protocol, entry("node-[1-3]"), **keys)))
+
+    assert (found["downtime_low"], found["downtime_high"]) == (0, float("inf"))
+
+
+def test_slow_work_of_a_healthy_cluster_is_no_reaction():
+    assert swept(yearly(Checkpoints), 1)["downtime_doubt"].isna().all()
+
+
 def test_a_timer_that_is_too_slow_to_wait_for_opens_the_interval():
     keys = {"nodes": 5, "params": {"after": 3_600}, "arrival_rate": 1, "request_timeout": "2s"}
     table = swept(yearly(Spare, entry("node-[1-4]"), **keys))

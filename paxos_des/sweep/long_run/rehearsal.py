@@ -3,36 +3,31 @@
 Clients may be served well while a protocol counts missed heartbeats, and only later brings in a
 spare. No pending timer shows that. So the rehearsal watches a healthy cluster, a few failures and
 their repairs for minutes each, under a light load and without message loss. The *reaction* to a
-fault ends at the last moment when some *activity* begins or ceases: a kind of message or write, a
-link, a leader, a set of voters, or requests that are late or in time.
+fault ends at the last moment when some activity begins or ceases, including requests that are late
+or in time. If a long outage then shows a slower reaction, the rehearsal is repeated with more time.
 """
 
 from collections import Counter
 from collections.abc import Hashable
-from dataclasses import dataclass
 
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.cluster.idle_settings.watch import SettingsWatch
-from paxos_des.cluster.run import require_simulated, simulate
-from paxos_des.names import NodeId
-from paxos_des.node.runtime.vote_reports import RecordedVote
-from paxos_des.scenario.calm import fault_free
-from paxos_des.scenario.keys import CommonKeys
+from paxos_des.scenario.failing_units import FailingUnit
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.events import DurableEvent, EmitEvent, PrimaryEvent, SendEvent, TimerEvent
+from paxos_des.sim.events import TimerEvent
+from paxos_des.sweep.long_run.activities import SILENT_GAPS, Activities
 from paxos_des.sweep.long_run.awaited_timers import SlowTimers, timer_family, too_slow
-from paxos_des.sweep.long_run.chain import OutageChain, Voters
+from paxos_des.sweep.long_run.chain import ALL_UP, OutageChain, Voters
+from paxos_des.sweep.long_run.long_outage import slow_reaction_us
 from paxos_des.sweep.long_run.stage import (
     CALM_REQUESTS,
     CALM_US,
     Deadline,
     OutageStage,
     Steps,
-    endless_scenario,
     missed_share,
+    run_lightly,
 )
 
 WATCH_US = 130_000_000
@@ -42,8 +37,6 @@ PATIENCE = 3
 STEP_US = 1_000_000
 MARGIN = 1.25
 """Other runs may react somewhat later than this one."""
-REGULAR, SILENT_GAPS = 4, 20
-"""An activity has ceased if it has happened this often, and then not for this many usual gaps."""
 BUSY = 0.8
 """A node is busy if it sends this share of the messages that the busiest of its group sends."""
 CHEAP_EVENTS = 60_000
@@ -64,45 +57,37 @@ class Habits(msgspec.Struct):
     doubt: str | None = None  # why the reaction may take longer
 
 
-@dataclass
-class _Activity:
-    first_us: int
-    last_us: int
-    count: int = 0
-
-
 def rehearse(scenario: Scenario, deadline_us: int) -> Habits:
     """Return the habits of a scenario's protocol. They are the same for all seeds of a sweep."""
-    gap_us = STEP_US * scenario.clients
-    light = fault_free(endless_scenario(scenario)).derive(
-        arrivals="open",
-        arrival_rate=CommonKeys.arrival_rate,
-        interarrival_min_us=gap_us // 2,
-        interarrival_max_us=gap_us * 3 // 2,
+    watch_us = max(WATCH_US, scenario.horizon_us)
+    first = _rehearsal(scenario, deadline_us, watch_us)
+    habits = first.habits
+    if habits.doubt is not None:
+        return habits
+    watched_us = max(watch_us, habits.longest_reaction_us)
+    slow_us = slow_reaction_us(scenario, deadline_us, first.tolerated, watched_us, first.known)
+    if slow_us is None:
+        return habits
+    if slow_us <= habits.longest_wait_us:
+        return _rehearsal(scenario, deadline_us, round(MARGIN * slow_us)).habits
+    habits.doubt = (
+        f"the cluster reacts to a failure after {slow_us / 60e6:.0f} minutes, when the runs have "
+        "stopped watching (raise horizon)"
     )
-    rehearsals: list[_Rehearsal] = []
-
-    def direct(cluster: Cluster) -> None:
-        cluster.injector()
-        rehearsals.append(_Rehearsal(OutageStage(cluster, deadline_us), scenario))
-
-    with SettingsWatch(light).watching(), quiet_nodes():  # so that it gives no warnings
-        run = require_simulated(simulate(light, seed=0, record="nothing", checks=(), extend=direct))
-    habits = rehearsals[0].habits
-    if not rehearsals[0].is_finished:
-        why = run.first_violation.message if run.first_violation else "it ran out of requests"
-        habits.doubt = f"the run that watches for slow reactions ended early: {why}"
     return habits
 
 
-def _kind_of(message: object) -> object:
-    """Return a message's class. For plain data, add what probably stands for its type."""
-    if type(message) is tuple or type(message) is list:
-        tag = message[0] if message and isinstance(message[0], str) else ""
-        return len(message), timer_family(tag)
-    if isinstance(message, dict):
-        return frozenset(timer_family(key) for key in message), str(message.get("type"))
-    return timer_family(message) if isinstance(message, str) else type(message)
+def _rehearsal(scenario: Scenario, deadline_us: int, watch_us: int) -> _Rehearsal:
+    made: list[_Rehearsal] = []
+
+    def direct(cluster: Cluster) -> None:
+        made.append(_Rehearsal(OutageStage(cluster, deadline_us), scenario, watch_us))
+
+    run = run_lightly(scenario, STEP_US, direct)
+    if not made[0].is_finished:
+        why = run.first_violation.message if run.first_violation else "it ran out of requests"
+        made[0].habits.doubt = f"the run that watches for slow reactions ended early: {why}"
+    return made[0]
 
 
 def _first_calm_us(deadlines: list[Deadline], from_us: int) -> int:
@@ -114,44 +99,41 @@ def _first_calm_us(deadlines: list[Deadline], from_us: int) -> int:
 
 
 class _Rehearsal:
-    def __init__(self, stage: OutageStage, scenario: Scenario) -> None:
+    def __init__(self, stage: OutageStage, scenario: Scenario, watch_us: int) -> None:
         self._stage, self._env = stage, stage.env
         self._chain = OutageChain(scenario)
         self._clients = frozenset(scenario.client_names)
-        self._watch_us = max(WATCH_US, scenario.horizon_us)
+        self._watch_us = watch_us
         self.habits = Habits(longest_wait_us=PATIENCE * self._watch_us)
         self.is_finished = False
-        self._activities: dict[Hashable, _Activity] = {}  # of the present state
+        self.tolerated: list[FailingUnit] = []  # typical units that leave a quorum together
+        self.known: set[Hashable] = set()  # the activities of a healthy cluster and after failures
+        self._activities = Activities(stage.cluster)  # of the present state
         self._usual: set[Hashable] = set()  # those of a healthy cluster
         self._fired: set[object] = set()
-        self._sent: Counter[NodeId | None] = Counter()
-        self._voters: set[Voters] = set()
         self._period_us = 0  # of the slowest routine timer that has fired
-        trace = stage.cluster.trace
-        trace.send_observers.append(self._on_send)
-        trace.observers[DurableEvent].append(self._on_write)
-        trace.observe(TimerEvent, self._on_timer)
-        trace.observe(PrimaryEvent, self._on_primary)
-        trace.observe(RecordedVote, self._on_vote)
+        stage.cluster.trace.observe(TimerEvent, self._on_timer)
         self._env.process(self._direct())
 
     def _direct(self) -> Steps[None]:
         habits, stage = self.habits, self._stage
         yield from self._watch_healthy_cluster()
         typical = self._typical_units()
+        self.tolerated = self._tolerated_units(typical)
         for name in dict.fromkeys((*typical, *self._chain.units)):
             if name not in typical and stage.cluster.trace.events > CHEAP_EVENTS:
                 break
             stage.fail(self._chain.units[name])
             reaction_us = yield from self._watch()
             habits.after_failure_us = max(habits.after_failure_us, reaction_us)
+            self.known.update(self._activities.seen)
             stage.repair(self._chain.units[name])
             reaction_us = yield from self._watch()
             habits.after_repair_us = max(habits.after_repair_us, reaction_us)
             if missed_share(stage.deadlines[-CALM_REQUESTS:]) == 1:  # it has not recovered
                 break
-        if len(self._voters) == 1:
-            habits.voters = self._voters.pop()
+        if len(self._activities.voters) == 1:
+            habits.voters = self._activities.voters.pop()
         yield from self._watch_lost_quorum()
         self.is_finished = True
         self._env.stop()
@@ -159,7 +141,7 @@ class _Rehearsal:
     def _watch_healthy_cluster(self) -> Steps[None]:
         """Note the usual activities, and the timers that fire or are never reset."""
         timers, lengths_us = SlowTimers(self._stage.cluster, {}), Counter[str]()
-        self._activities.clear()
+        self._activities.seen.clear()
         self._fired.clear()
         steps, at_half_time = self._watch_us // STEP_US, set[int]()
         for step in range(steps):
@@ -179,7 +161,8 @@ class _Rehearsal:
         self.habits.routine_timers = {family: lengths_us[family] for family in fired | lingering}
         self._period_us = max((lengths_us[family] for family in fired), default=0)
         self.habits.is_sometimes_late = any(one.is_missed for one in self._stage.deadlines)
-        self._usual = set(self._activities)
+        self._usual = set(self._activities.seen)
+        self.known |= self._usual
 
     def _typical_units(self) -> list[str]:
         """Return the leader, and the first busy node of each group, which is no idle spare. A node
@@ -188,11 +171,20 @@ class _Rehearsal:
         leader, chosen = self._stage.leader, []
         for members in ((leader,), *self._stage.cluster.scenario.groups.values()):
             others = [node for node in members if node != leader] or members
-            most = max(self._sent[node] for node in others)
-            busy = [node for node in others if self._sent[node] >= BUSY * most]
+            most = max(self._activities.sent[node] for node in others)
+            busy = [node for node in others if self._activities.sent[node] >= BUSY * most]
             units = self._chain.units.values()
             chosen += [unit.name for node in busy for unit in units if node in unit.nodes][:1]
         return chosen
+
+    def _tolerated_units(self, typical: list[str]) -> list[FailingUnit]:
+        """Choose as many as leave a quorum, and the leader only if there is no other."""
+        chain, down = self._chain, ALL_UP
+        others = [name for name in typical if self._stage.leader not in chain.units[name].nodes]
+        for name in others or typical:
+            if chain.kind(down | {name}).has_quorum:
+                down |= {name}
+        return [chain.units[name] for name in sorted(down)]
 
     def _watch_lost_quorum(self) -> Steps[None]:
         """Look for a back-off without a limit, which would prolong a long outage."""
@@ -210,14 +202,14 @@ class _Rehearsal:
         env, habits, deadlines = self._env, self.habits, self._stage.deadlines
         began_us, first = env.now, len(deadlines)
         seen, reaction_us, timers = first, 0, SlowTimers(self._stage.cluster, habits.routine_timers)
-        self._activities.clear()
+        self._activities.seen.clear()
         end_us = began_us + self._watch_us
         if only_timers:  # a back-off is pending by then, and waiting requests are expensive
             end_us = began_us + self._watch_us // SILENT_GAPS
         while env.now < end_us and habits.doubt is None:
             yield env.timeout(STEP_US)
             for at_us, is_missed in deadlines[seen:]:
-                self._note(LATE if is_missed else IN_TIME, at_us)
+                self._activities.note(LATE if is_missed else IN_TIME, at_us)
             seen = len(deadlines)
             timers.look()
             if env.now < end_us:
@@ -243,47 +235,14 @@ class _Rehearsal:
 
     def _last_change_us(self, began_us: int) -> int:
         times_us = [began_us]
-        for name, activity in self._activities.items():
+        for name, activity in self._activities.seen.items():
             is_noise = name == LATE and self.habits.is_sometimes_late
             if name not in self._usual and not is_noise:
                 times_us.append(activity.first_us)
-            gap_us = max((activity.last_us - began_us) / activity.count, STEP_US)
-            if (
-                activity.count >= REGULAR
-                and self._env.now - activity.last_us > SILENT_GAPS * gap_us
-            ):
+            if activity.has_ceased(began_us, self._env.now):
                 times_us.append(activity.last_us)
         return max(times_us)
-
-    def _note(self, name: Hashable, at_us: int) -> None:
-        activity = self._activities.get(name)
-        if activity is None:
-            activity = self._activities[name] = _Activity(at_us, at_us)
-        activity.last_us = at_us
-        activity.count += 1
-
-    def _on_send(self, entry: SendEvent) -> None:
-        if entry.node in self._clients:
-            return
-        self._sent[entry.node] += 1
-        self._note(("message", _kind_of(entry.message)), entry.time_us)
-        for target in entry.to:
-            if target not in self._clients:
-                self._note(("link", entry.node, target), entry.time_us)
-
-    def _on_write(self, entry: DurableEvent) -> None:
-        if entry.node not in self._clients:
-            self._note(("write", timer_family(entry.item)), entry.time_us)
 
     def _on_timer(self, entry: TimerEvent) -> None:
         if not self._usual and entry.node not in self._clients:
             self._fired.add(entry.timer)
-
-    def _on_primary(self, entry: PrimaryEvent) -> None:
-        self._note(("leader", entry.node, entry.primary), entry.time_us)
-
-    def _on_vote(self, entry: EmitEvent) -> None:
-        if (names := entry.what.voters) is not None:
-            voters = Voters(tuple(sorted(names)), entry.what.quorum or len(names) // 2 + 1)
-            self._voters.add(voters)
-            self._note(voters, entry.time_us)
