@@ -305,6 +305,18 @@ class Narrator:
             return fault.at_us
         return max(fault.at_us, model.from_us + step * model.every_us)
 
+    def awaited_crash(self, fault: Fault, at_us: int) -> tuple[int, NodeId] | None:
+        """Return when and where a fault that waits for a write first crashes a node, if later."""
+        applied = self._applied.get((fault, at_us))
+        if self._cluster is None or applied is None:
+            return None
+        if not fault.waits_for_write or fault.kind not in _STATE_AFTER:
+            return None
+        end_us = self._cluster.env.now
+        spans = ((self._span(node, applied, end_us), node) for (node,) in applied.places)
+        later = ((span[0], node) for span, node in spans if span and span[0] > at_us)
+        return min(later, default=None)
+
     def _is_left(self, key: ChoiceKey) -> bool:
         """Return whether a choice is about a fault that the nemesis leaves."""
         model = self._scenario.nemesis

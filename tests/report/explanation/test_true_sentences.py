@@ -11,6 +11,7 @@ import pytest
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.search import ClientOperation
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.report.explanation.explain import explanation_of
 from paxos_des.report.timeline import describe_entry
 from paxos_des.report.wording import Wording
@@ -271,3 +272,21 @@ def test_a_headline_names_all_operations_that_contradict_a_result_or_none():
 
         assert len(named) == 1 or named == set(found.counterexample), found.message
     assert max(sizes) > 2
+
+
+class WritesLate(Node):
+    def on_start(self):
+        assert "written" not in self.storage
+        self.set_timer("write", 0.05)
+
+    def on_timer(self, name):
+        self.storage["written"] = True
+
+
+def test_a_crash_that_waits_for_a_write_is_listed_when_it_happens():
+    crash = '{"at":"0us","crash":"node-1","when":"after-durable","duration":"70ms"}'
+    run = run_of(WritesLate, schedule=[injection(1, crash)], disks="on")
+
+    (crash_us,) = (entry["time_us"] for entry in run.trace if entry["event"] == "crash")
+    moments = explanation_of(run).moments
+    assert [one.time_us for one in moments if one.is_fault] == [crash_us]
