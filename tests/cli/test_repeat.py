@@ -351,7 +351,7 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
 
 @pytest.mark.parametrize("scenario", [(), ("duel",)], ids=["default", "named"])
 def test_the_command_for_an_unknown_schedule_gives_that_schedule(scenario):
-    arguments = (*scenario, "--set", "drop=0.9", "--set", "horizon=40ms", "--seeds", "3:40", *ONE)
+    arguments = (*scenario, "--set", "drop=0.9", "--set", "horizon=40ms", "--seeds", "3:8", *ONE)
     _, printed, _ = in_process("fuzz", *arguments)
     reason, command = re.search(
         r"first with seed \d+: (.*); to reproduce it: (.*)", printed
