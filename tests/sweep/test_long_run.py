@@ -261,6 +261,109 @@ def test_polling_that_is_too_slow_to_wait_for_opens_the_interval(protocol, param
     assert (found["downtime_low"], found["downtime_high"]) == (0, float("inf"))
 
 
+class GivesUp(Spare):
+    """Where it should replace a helper, it stops serving, or fails an assertion."""
+
+    params = frozendict(after=480, polls=True, raises=False)
+    has_given_up = False
+
+    def replace(self, _):
+        assert not self.params["raises"]
+        self.has_given_up = True
+
+    def on_request(self, request):
+        if self.name == "node-0" and not self.has_given_up:
+            super().on_request(request)
+
+
+class Quiet(Spare):
+    """Only the receiver of its messages shows that it has replaced a helper."""
+
+    def on_timer(self, name):
+        super().on_timer(name)
+        if self.name == "node-0":
+            self.send(self.helpers, "data")
+
+    def replace(self, name):
+        self.helpers[self.helpers.index(name)] = "node-3"
+
+
+@pytest.mark.unbudgeted("fixed bug")
+@pytest.mark.parametrize(
+    ("protocol", "keys"),
+    [
+        (GivesUp, {}),
+        (GivesUp, {"params": {"raises": True}}),
+        (Quiet, {"params": {"polls": True, "after": 480}, "clients": 12, "arrival_rate": 0.1}),
+    ],
+    ids=["stall", "exception", "link"],
+)
+def test_each_sign_of_a_slow_reaction_opens_the_interval(protocol, keys):
+    keys = {"nodes": 4, "arrival_rate": 1, "request_timeout": "2s"} | keys
+
+    assert isinf(seconds(swept(yearly(protocol, entry("node-[1-3]"), **keys)))["downtime_high"])
+
+
+class Front(Spare):
+    nodes_needed = 1
+
+    def on_start(self):
+        self.helpers, self.heard = ["store-0", "store-1"], {"store-0": 0, "store-1": 0}
+        self.set_timer("beat", 1)
+
+    def on_timer(self, name):
+        self.set_timer(name, 1)
+        for helper in self.helpers:
+            if self.now - self.heard[helper] > 480 and self.is_alive("spare-0"):
+                self.helpers[self.helpers.index(helper)] = "spare-0"
+                self.send("spare-0", "join")
+
+    def on_request(self, request):
+        if any(map(self.is_alive, self.helpers)):
+            self.reply(request)
+
+
+class Store(Node):
+    nodes_needed = 1
+
+    def on_start(self):
+        self.set_timer("beat", 1)
+
+    def on_timer(self, name):
+        self.set_timer(name, 1)
+        self.send("front-0", "alive")
+
+    def on_message(self, sender, message): ...
+
+
+class Standby(Store):
+    nodes_needed = 0
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_a_spare_in_its_own_group_is_up_while_the_runs_wait_for_it():
+    groups = {"front": Front, "store": Store, "spare": Standby}
+    keys = {"nodes": {"front": 1, "store": 2, "spare": 1}, "clients_ask": "front"}
+    scenario = yearly(groups, entry("s*"), arrival_rate=1, request_timeout="2s", **keys)
+
+    assert isinf(seconds(swept(scenario))["downtime_high"])
+
+
+class Unannounced(Majority):
+    """Three of the four stores are members, but nothing says which."""
+
+    nodes_needed = 1
+    members = ("store-0", "store-1", "store-2")
+
+
+def test_every_run_fails_busy_nodes_and_quiet_ones():
+    keys = {"nodes": {"front": 1, "store": 4}, "clients_ask": "front"}
+    table = swept(yearly({"front": Unannounced, "store": Majority}, entry("store-*"), **keys), 3)
+
+    exact_us = 1e6 * YEAR_S * at_least_down(2, 3)
+    assert list(table["downtime_us"]) == pytest.approx([exact_us] * 3, rel=0.01)
+
+
 def test_slow_work_of_a_healthy_cluster_is_no_reaction():
     assert swept(yearly(Checkpoints), 1)["downtime_doubt"].isna().all()
 

@@ -8,18 +8,18 @@ or in time. If a long outage then shows a slower reaction, the rehearsal is repe
 """
 
 from collections import Counter
-from collections.abc import Hashable
 
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.names import NodeId
 from paxos_des.scenario.failing_units import FailingUnit
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import TimerEvent
 from paxos_des.sweep.long_run.activities import SILENT_GAPS, Activities
 from paxos_des.sweep.long_run.awaited_timers import SlowTimers, timer_family, too_slow
-from paxos_des.sweep.long_run.chain import ALL_UP, OutageChain, Voters
-from paxos_des.sweep.long_run.long_outage import slow_reaction_us
+from paxos_des.sweep.long_run.chain import OutageChain, Voters
+from paxos_des.sweep.long_run.long_outage import KnownActivities, slow_reaction
 from paxos_des.sweep.long_run.stage import (
     CALM_REQUESTS,
     CALM_US,
@@ -39,9 +39,11 @@ MARGIN = 1.25
 """Other runs may react somewhat later than this one."""
 BUSY = 0.8
 """A node is busy if it sends this share of the messages that the busiest of its group sends."""
+TELLING_MESSAGES = 20
 CHEAP_EVENTS = 60_000
 """After the typical nodes, the others fail too, until the run has had this many events."""
 LATE, IN_TIME = "late", "in time"
+ENDED_EARLY = "the run that watches for slow reactions ended early: "
 
 
 class Habits(msgspec.Struct):
@@ -53,6 +55,7 @@ class Habits(msgspec.Struct):
     longest_wait_us: int = 0  # for a timer
     routine_timers: dict[str, int] = {}  # see `SlowTimers`
     voters: Voters | None = None  # if they never change
+    quiet_nodes: tuple[NodeId, ...] = ()  # those that are not busy in a healthy cluster
     is_sometimes_late: bool = False  # even when the cluster has settled
     doubt: str | None = None  # why the reaction may take longer
 
@@ -65,15 +68,24 @@ def rehearse(scenario: Scenario, deadline_us: int) -> Habits:
     if habits.doubt is not None:
         return habits
     watched_us = max(watch_us, habits.longest_reaction_us)
-    slow_us = slow_reaction_us(scenario, deadline_us, first.tolerated, watched_us, first.known)
-    if slow_us is None:
-        return habits
-    if slow_us <= habits.longest_wait_us:
-        return _rehearsal(scenario, deadline_us, round(MARGIN * slow_us)).habits
-    habits.doubt = (
-        f"the cluster reacts to a failure after {slow_us / 60e6:.0f} minutes, when the runs have "
-        "stopped watching (raise horizon)"
+    reactions = (
+        slow_reaction(scenario, deadline_us, unit, watched_us, first.known)
+        for unit in first.tolerated
     )
+    slow = max(
+        filter(None, reactions), key=lambda it: (it.error is not None, it.after_us), default=None
+    )
+    if slow is None:
+        return habits
+    if slow.error is not None:
+        habits.doubt = ENDED_EARLY + slow.error
+    elif slow.after_us > habits.longest_wait_us:
+        habits.doubt = (
+            f"the cluster reacts to a failure after {slow.after_us / 60e6:.0f} minutes, when the "
+            f"runs have stopped watching (raise horizon to {slow.after_us / 2e6:.0f}s)"
+        )
+    else:
+        habits = _rehearsal(scenario, deadline_us, round(MARGIN * slow.after_us)).habits
     return habits
 
 
@@ -86,7 +98,7 @@ def _rehearsal(scenario: Scenario, deadline_us: int, watch_us: int) -> _Rehearsa
     run = run_lightly(scenario, STEP_US, direct)
     if not made[0].is_finished:
         why = run.first_violation.message if run.first_violation else "it ran out of requests"
-        made[0].habits.doubt = f"the run that watches for slow reactions ended early: {why}"
+        made[0].habits.doubt = ENDED_EARLY + why
     return made[0]
 
 
@@ -106,10 +118,9 @@ class _Rehearsal:
         self._watch_us = watch_us
         self.habits = Habits(longest_wait_us=PATIENCE * self._watch_us)
         self.is_finished = False
-        self.tolerated: list[FailingUnit] = []  # typical units that leave a quorum together
-        self.known: set[Hashable] = set()  # the activities of a healthy cluster and after failures
+        self.tolerated: list[FailingUnit] = []  # each gets a long outage
+        self.known = KnownActivities(set(), set())
         self._activities = Activities(stage.cluster)  # of the present state
-        self._usual: set[Hashable] = set()  # those of a healthy cluster
         self._fired: set[object] = set()
         self._period_us = 0  # of the slowest routine timer that has fired
         stage.cluster.trace.observe(TimerEvent, self._on_timer)
@@ -118,6 +129,7 @@ class _Rehearsal:
     def _direct(self) -> Steps[None]:
         habits, stage = self.habits, self._stage
         yield from self._watch_healthy_cluster()
+        habits.quiet_nodes = self._quiet_nodes()
         typical = self._typical_units()
         self.tolerated = self._tolerated_units(typical)
         for name in dict.fromkeys((*typical, *self._chain.units)):
@@ -126,7 +138,7 @@ class _Rehearsal:
             stage.fail(self._chain.units[name])
             reaction_us = yield from self._watch()
             habits.after_failure_us = max(habits.after_failure_us, reaction_us)
-            self.known.update(self._activities.seen)
+            self.known.after_failure.update(self._activities.seen)
             stage.repair(self._chain.units[name])
             reaction_us = yield from self._watch()
             habits.after_repair_us = max(habits.after_repair_us, reaction_us)
@@ -161,8 +173,17 @@ class _Rehearsal:
         self.habits.routine_timers = {family: lengths_us[family] for family in fired | lingering}
         self._period_us = max((lengths_us[family] for family in fired), default=0)
         self.habits.is_sometimes_late = any(one.is_missed for one in self._stage.deadlines)
-        self._usual = set(self._activities.seen)
-        self.known |= self._usual
+        self.known.usual.update(self._activities.seen)
+
+    def _quiet_nodes(self) -> tuple[NodeId, ...]:
+        """Compare the nodes of each group, apart from the leader. A few messages say nothing."""
+        sent, quiet = self._activities.sent, list[NodeId]()
+        for members in self._stage.cluster.scenario.groups.values():
+            others = [node for node in members if node != self._stage.leader]
+            most = max((sent[node] for node in others), default=0)
+            if most >= TELLING_MESSAGES:
+                quiet += [node for node in others if sent[node] < BUSY * most]
+        return tuple(quiet)
 
     def _typical_units(self) -> list[str]:
         """Return the leader, and the first busy node of each group, which is no idle spare. A node
@@ -171,20 +192,19 @@ class _Rehearsal:
         leader, chosen = self._stage.leader, []
         for members in ((leader,), *self._stage.cluster.scenario.groups.values()):
             others = [node for node in members if node != leader] or members
-            most = max(self._activities.sent[node] for node in others)
-            busy = [node for node in others if self._activities.sent[node] >= BUSY * most]
+            busy = [node for node in others if node not in self.habits.quiet_nodes]
             units = self._chain.units.values()
             chosen += [unit.name for node in busy for unit in units if node in unit.nodes][:1]
         return chosen
 
     def _tolerated_units(self, typical: list[str]) -> list[FailingUnit]:
-        """Choose as many as leave a quorum, and the leader only if there is no other."""
-        chain, down = self._chain, ALL_UP
-        others = [name for name in typical if self._stage.leader not in chain.units[name].nodes]
-        for name in others or typical:
-            if chain.kind(down | {name}).has_quorum:
-                down |= {name}
-        return [chain.units[name] for name in sorted(down)]
+        """Return those that leave a quorum, and the leader only if there is no other."""
+        chain = self._chain
+        minor = [
+            name for name in dict.fromkeys(typical) if chain.kind(frozenset({name})).has_quorum
+        ]
+        units = [chain.units[name] for name in minor]
+        return [unit for unit in units if self._stage.leader not in unit.nodes] or units
 
     def _watch_lost_quorum(self) -> Steps[None]:
         """Look for a back-off without a limit, which would prolong a long outage."""
@@ -237,12 +257,12 @@ class _Rehearsal:
         times_us = [began_us]
         for name, activity in self._activities.seen.items():
             is_noise = name == LATE and self.habits.is_sometimes_late
-            if name not in self._usual and not is_noise:
+            if name not in self.known.usual and not is_noise:
                 times_us.append(activity.first_us)
             if activity.has_ceased(began_us, self._env.now):
                 times_us.append(activity.last_us)
         return max(times_us)
 
     def _on_timer(self, entry: TimerEvent) -> None:
-        if not self._usual and entry.node not in self._clients:
+        if not self.known.usual and entry.node not in self._clients:
             self._fired.add(entry.timer)

@@ -5,6 +5,8 @@ a kind of their own. All other kinds follow, in the order of their shares of tim
 After its peak, an outage takes its natural course.
 """
 
+from collections import defaultdict
+
 from paxos_des.sweep.long_run.chain import ALL_UP, Down, OutageChain, StateKind
 from paxos_des.sweep.long_run.columns import YEAR_US
 from paxos_des.sweep.long_run.draws import OutageDraws, choice_at
@@ -117,13 +119,15 @@ class Tour:
         chain = self._chain
         kinds = [kind for kind in chain.states if kind.size and not _is_minor(kind)]
         # The most that each kind can add: all its time, and a passing loss in each of its outages.
-        stakes = {
-            kind: chain.kind_shares[kind] + CALM_US * chain.kind_rates[kind] for kind in kinds
-        }
-        for kind in sorted(kinds, key=lambda kind: -stakes[kind]):
+        # Kinds that differ only in their quiet nodes count together.
+        stakes = defaultdict[StateKind, float](float)
+        for kind in kinds:
+            stake = chain.kind_shares[kind] + CALM_US * chain.kind_rates[kind]
+            stakes[kind._replace(quiet=0)] += stake
+        for kind in sorted(kinds, key=lambda kind: -stakes[kind._replace(quiet=0)]):
             estimate = max(sum(self.ledger.parts().values()), UNNOTICED_SHARE)
-            chance = min(stakes[kind] / (ALWAYS_STAGED * estimate), 1)
-            if (point := self._draws.even_fraction(repr(kind))) < chance:
+            chance = min(stakes[kind._replace(quiet=0)] / (ALWAYS_STAGED * estimate), 1)
+            if (point := self._draws.even_fraction(kind.label)) < chance:
                 yield from self._major_outage(kind, point / chance, chance)
 
     def _major_outage(self, kind: StateKind, point: float, chance: float) -> Steps[None]:
