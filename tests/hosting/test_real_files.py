@@ -144,7 +144,8 @@ def test_full_collections_wait_until_the_process_has_grown(monkeypatch):
         results_of(lambda _: None)
     assert len(frees) == 1
     ballast = [object() for _ in range(sys.getallocatedblocks() // 3)]
-    results_of(lambda _: len(ballast))
+    results_of(lambda _: None)
+    del ballast
     assert len(frees) == 2
 
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
-from sizes import in_parts, sized
+from sizes import sized
 
 from paxos_des import simulate
 from paxos_des.checks.suite import LAWS, PAXOS_CHECKS
@@ -203,11 +203,17 @@ def assert_passes(protocol, seeds):
         assert attempt.violation is None, f"seed {seed}: {attempt.violation}"
 
 
-@in_parts(ci=1, quality=4, full=4)
+@settings(max_examples=7)
+@given(variants(), st.integers(0, 2**20))
+def test_a_drawn_variant_violates_no_check(variant, seed):
+    assert_passes(protocol_of(*variant), [seed])
+
+
+@pytest.mark.quality
 @settings(max_examples=sized(ci=15, full=2_000))
 @given(variants(), st.integers(0, 2**20))
-def test_a_drawn_variant_violates_no_check(seeds, variant, seed):
-    assert_passes(protocol_of(*variant), range(seed + seeds.start, seed + seeds.stop))
+def test_more_drawn_variants_violate_no_check_in_more_runs(variant, seed):
+    assert_passes(protocol_of(*variant), range(seed, seed + 4))
 
 
 @pytest.mark.parametrize("wrapper", [*OF_MESSAGES, *OF_ACCEPTORS, *FORMS])

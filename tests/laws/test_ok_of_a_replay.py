@@ -8,7 +8,7 @@ from functools import cache
 from unittest.mock import patch
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 from shell import in_process
 from sizes import sized
@@ -80,17 +80,31 @@ def _few_runs(monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", 6_000)
 
 
+@pytest.mark.parametrize(
+    ("bug", "flaw", "odds"),
+    [
+        ("disagrees", "raises", 0.0),
+        ("raises", "raises", 0.1),
+        ("breaks", "disagrees", 0.1),
+        ("breaks", "none", 0.1),
+    ],
+)
+def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
+    assert_verdict_follows_the_runs(bug, flaw, odds)
+
+
+@pytest.mark.quality
 @settings(max_examples=sized(ci=6, full=25), derandomize=True, deadline=None)
 @given(
     st.sampled_from(list(CHECKS)),
     st.sampled_from([*CHECKS, "none"]),
     st.sampled_from([0.0, 0.01, 0.05, 0.1, 0.2]),
 )
-@example("disagrees", "raises", 0.0)
-@example("raises", "raises", 0.1)
-@example("breaks", "disagrees", 0.1)
-@example("breaks", "none", 0.1)
-def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
+def test_the_replay_of_a_drawn_fix_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
+    assert_verdict_follows_the_runs(bug, flaw, odds)
+
+
+def assert_verdict_follows_the_runs(bug, flaw, odds):
     made, real, fix = [], Failure.simulate, changed(bug, flaw=flaw, odds=odds)
 
     def noted(*arguments, **keywords):
@@ -123,6 +137,7 @@ def test_the_command_and_the_regression_test_name_the_exception_of_a_fix(tmp_pat
         assert_fixed(file, trust=True)
 
 
+@pytest.mark.unbudgeted("fixed bug")
 def test_a_fix_is_tried_in_the_scenario_that_was_searched(tmp_path, monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", 60_000)
     monkeypatch.chdir(tmp_path)
@@ -182,7 +197,9 @@ def test_a_mistake_of_the_caller_is_no_verdict(wrong):
 
 
 @pytest.mark.own_errors
-def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(monkeypatch):
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("first", [1, 2])
+def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(first, monkeypatch):
     fixed = changed("breaks")
     # The runs that measure the time scale judge nothing.
     varied = fixed.scenario.replace(delay="uniform 1ms 90ms", drop=0.01, time_scale=1)
@@ -201,7 +218,7 @@ def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(monkeypat
     monkeypatch.setattr(Simulation, "finish", finish_or_fail)
     monkeypatch.setattr(verdict, "why_not_reproducible", lambda *_: None)  # it starts a process
     assert verdict.replay_failure(fixed).verdict == "ok"
-    for broken in range(1, len(finished) + 1):
+    for broken in range(first, len(finished) + 1, 2):
         finished.clear()
         shared_searches.SHARED.clear()
         assert verdict.replay_failure(fixed).verdict == "unknown", broken

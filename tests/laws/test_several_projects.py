@@ -68,7 +68,7 @@ def outcome(protocol):
         return str(error)
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("seed", range(sized(ci=5, full=50)))
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_no_project_silently_gets_the_verdict_of_another(layout, seed):

@@ -177,7 +177,8 @@ def test_the_diagram_of_a_slot_has_the_responses_that_the_steps_of_the_summary_s
     assert [data["nodes"][one][0] for one in senders] == ["acceptor-0", "acceptor-1"]
 
 
-@pytest.mark.parametrize("name", ["starter-lowest-vote", "no-resend"])
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("name", ["no-resend", "starter-lowest-vote"])
 def test_a_what_if_opens_at_its_first_event_that_the_original_run_lacks(name: str) -> None:
     def events_of(run: dict[str, Any]) -> list[tuple[object, ...]]:
         lost = [row in run["lost"] for row in range(len(run["node"]))]

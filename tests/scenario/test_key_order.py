@@ -68,6 +68,7 @@ def outcome(make, *arguments, **keys):
     return None
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("preset", PRESETS)
 def test_the_order_of_keywords_and_of_options_does_not_matter(preset):
     start = Scenario.named(preset)

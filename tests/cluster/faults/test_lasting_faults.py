@@ -402,23 +402,26 @@ def test_paxos_loses_leaders_only_if_another_one_can_take_over(keys, leaders):
     assert (left["leader"], left["acceptor"]) == (leaders, 2)
 
 
+def gets_stuck_in_examples(protocol):
+    verdicts = set()
+
+    @settings(max_examples=sized(ci=12, full=30))
+    @given(runs(protocol=protocol, liveness_deadline="10s", requests=2, nodes=3, may_violate="all"))
+    def note_verdict(run):
+        verdicts.add(run.verdict)
+
+    note_verdict()
+    return "violated" in verdicts
+
+
 def test_hypothesis_draws_faults_that_last_without_a_declaration():
-    def gets_stuck(protocol):
-        verdicts = set()
+    assert gets_stuck_in_examples(WaitsForAll)
 
-        @settings(max_examples=sized(ci=12, full=30))
-        @given(
-            runs(protocol=protocol, liveness_deadline="10s", requests=2, nodes=3, may_violate="all")
-        )
-        def note_verdict(run):
-            verdicts.add(run.verdict)
 
-        note_verdict()
-        return "violated" in verdicts
-
-    assert gets_stuck(WaitsForAll)
-    assert not gets_stuck(needing(2))
-    assert not gets_stuck(needing("all", WaitsForAll))
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("declaration", [("all", WaitsForAll), (2,)], ids=["all", "two"])
+def test_the_lasting_faults_of_hypothesis_leave_the_declared_nodes(declaration):
+    assert not gets_stuck_in_examples(needing(*declaration))
 
 
 @pytest.mark.unbudgeted("fixed bug")

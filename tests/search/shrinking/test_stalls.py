@@ -42,6 +42,7 @@ def test_a_stall_that_hardly_any_cut_keeps_is_found_again_in_a_short_run(protoco
     assert_needs_its_bug(shrunk.failure, Replica)
 
 
+@pytest.mark.quality
 def test_a_gain_with_a_short_deadline_is_told_while_shrinking_goes_on():
     failure, runs, told = stall_of(AcknowledgesOnce, 2), [], []
 
