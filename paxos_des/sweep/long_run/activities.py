@@ -20,7 +20,7 @@ REGULAR, SILENT_GAPS = 4, 20
 GAP_MIN_US = 1_000_000
 
 
-class Link(NamedTuple):
+class NodePair(NamedTuple):
     """An activity that depends on who leads. Without a `target`, the sender's belief about that."""
 
     source: NodeId | None
@@ -29,7 +29,7 @@ class Link(NamedTuple):
 
 
 @dataclass
-class Activity:
+class ActivityTimes:
     """When and how often something has happened."""
 
     first_us: int
@@ -53,7 +53,7 @@ class Activities:
     """
 
     def __init__(self, cluster: Cluster) -> None:
-        self.seen: dict[Hashable, Activity] = {}
+        self.seen: dict[Hashable, ActivityTimes] = {}
         self.sent: Counter[NodeId | None] = Counter()
         self.voters: set[Voters] = set()
         self._clients = frozenset(cluster.scenario.client_names)
@@ -66,7 +66,7 @@ class Activities:
     def note(self, name: Hashable, at_us: int) -> None:
         activity = self.seen.get(name)
         if activity is None:
-            activity = self.seen[name] = Activity(at_us, at_us)
+            activity = self.seen[name] = ActivityTimes(at_us, at_us)
         activity.last_us = at_us
         activity.count += 1
 
@@ -77,14 +77,14 @@ class Activities:
         self.note(("message", _kind_of(entry.message)), entry.time_us)
         for target in entry.to:
             if target not in self._clients:
-                self.note(Link(entry.node, target), entry.time_us)
+                self.note(NodePair(entry.node, target), entry.time_us)
 
     def _on_write(self, entry: DurableEvent) -> None:
         if entry.node not in self._clients:
             self.note(("write", timer_family(entry.item)), entry.time_us)
 
     def _on_primary(self, entry: PrimaryEvent) -> None:
-        self.note(Link(entry.node, None, entry.primary), entry.time_us)
+        self.note(NodePair(entry.node, None, entry.primary), entry.time_us)
 
     def _on_vote(self, entry: EmitEvent) -> None:
         if (names := entry.what.voters) is not None:

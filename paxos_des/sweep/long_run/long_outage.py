@@ -10,7 +10,7 @@ from typing import NamedTuple
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.scenario.failing_units import FailingUnit
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sweep.long_run.activities import Activities, Activity, Link
+from paxos_des.sweep.long_run.activities import Activities, ActivityTimes, NodePair
 from paxos_des.sweep.long_run.chain import mean_of_delay
 from paxos_des.sweep.long_run.stage import (
     CALM_REQUESTS,
@@ -73,9 +73,10 @@ def slow_reaction(
         return SlowReaction(outage.stalled_us)
     begun = {name: at_us for name, at_us in outage.begun.items() if at_us > watched_us}
     ceased = {name: at_us for name, at_us in outage.ceased.items() if at_us > watched_us}
-    if any(not isinstance(name, Link) for name in (known.after_failure - known.usual) & {*begun}):
+    returned = (known.after_failure - known.usual).intersection(begun)
+    if any(not isinstance(name, NodePair) for name in returned):
         # Probably an election by chance, after which other nodes talk to each other.
-        begun = {name: at_us for name, at_us in begun.items() if not isinstance(name, Link)}
+        begun = {name: at_us for name, at_us in begun.items() if not isinstance(name, NodePair)}
         ceased = {}
     new = begun.keys() - known.usual - known.after_failure
     if not new and not ceased:
@@ -94,7 +95,7 @@ def _watch(
     shortest_us: int,
     longest_us: int,
 ) -> _Watched:
-    seen: dict[Hashable, Activity] = {}
+    seen: dict[Hashable, ActivityTimes] = {}
     deadlines: list[Deadline] = []
     began_us = now_us = 0
 
