@@ -172,8 +172,8 @@ def test_a_script_that_runs_its_own_protocol_is_only_imported(
 @pytest.mark.parametrize(
     ("change", "code", "said"),
     [
-        ("nothing", 0, "Reproducible: the run is identical under 8 hash seeds."),
         ("the order of a set", 3, "Not reproducible: event "),
+        ("nothing", 0, "Reproducible: the run is identical under 8 hash seeds."),
     ],
 )
 def test_a_run_says_whether_it_is_reproducible(
