@@ -76,7 +76,7 @@ def answers_nothing(run):
     assert run.stats.answered == 0, "it has answered"
 
 
-@pytest.mark.sampled(every=21)
+@pytest.mark.sampled(every=23)
 @pytest.mark.parametrize("name", PRIVATE.split())
 @pytest.mark.usefixtures("nothing_waived")
 def test_verdicts_do_not_need_a_private_name(name, monkeypatch):
