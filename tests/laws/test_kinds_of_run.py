@@ -8,7 +8,7 @@ from shell import in_process
 from paxos_des import InputError, Node, Scenario
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.default_search import Unnamed, as_fuzzed, planned_kinds
-from paxos_des.search.fuzzing.ruled_out import ruled_out_kinds
+from paxos_des.search.fuzzing.ruled_out import ruled_out_parts
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.strategies.kinds import KINDS, RunKind
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
@@ -59,9 +59,8 @@ def searched(protocol, keys):
 
 
 NEED_OTHER_VALUES = {
-    (VARIANT, "requests"): {"deposed leaders"},
-    (VARIANT, "first_contact"): {"deposed leaders"},
-    (VARIANT, "delay"): {"stale messages"},
+    (VARIANT, "requests"): {"deposed leaders", "catch-ups"},
+    (VARIANT, "first_contact"): {"deposed leaders", "catch-ups"},
     (VARIANT, "disk_faults"): {"split writes", "lagging splits"},
 }
 """These kinds need the values of `own`, which are not the defaults of Paxos."""
@@ -110,7 +109,9 @@ def test_another_value_removes_only_the_kinds_that_the_report_names(protocol):
             continue
         removed = usual - set(planned_kinds(scenario))
         named = key if protocol is Echo else key.partition(".")[0]  # Paxos takes a whole table
-        assert ruled_out_kinds(scenario) == {kind: [named] for kind in removed}
+        ruled_out = ruled_out_parts(scenario)
+        assert ruled_out.keys() & KINDS.keys() == removed
+        assert all(keys == [named] for keys in ruled_out.values())
         removing |= {key} if removed else set()
 
     assert removing >= {"liveness_deadline", "nemesis"}

@@ -6,6 +6,7 @@ simulator (*Simulation Testing For Liveness*, 2023).
 """
 
 from collections.abc import Callable, Collection, Iterable
+from functools import partial
 from itertools import combinations
 
 from paxos_des.names import NodeId
@@ -49,13 +50,19 @@ def draw_lasting_faults(
 
 
 def spared_together(
-    scenario: Scenario, candidates: Iterable[NodeId], missing: Collection[NodeId] = ()
+    scenario: Scenario,
+    candidates: Iterable[NodeId],
+    missing: Collection[NodeId] = (),
+    is_core: Callable[[frozenset[NodeId]], bool] | None = None,
 ) -> list[NodeId]:
-    """Return each candidate that the protocol can spare, besides earlier and `missing` ones."""
-    core, spared = set(scenario.roles.servers).difference(missing), []
+    """Return each candidate that the protocol can spare, besides earlier and `missing` ones. A
+    caller that asks often can pass a cached `is_core`.
+    """
+    is_core = is_core or partial(scenario.definition.is_core, scenario)
+    core, spared = frozenset(scenario.roles.servers).difference(missing), []
     for name in candidates:
-        if scenario.definition.is_core(scenario, core - {name}):
-            core.discard(name)
+        if is_core(core - {name}):
+            core -= {name}
             spared.append(name)
     return spared
 

@@ -22,6 +22,7 @@ class SendStep(msgspec.Struct, frozen=True):
     targets: tuple[NodeId, ...]
     message: object
     is_early: bool = False  # it leaves before earlier writes are durable
+    sender: NodeId = ""  # of the cause, if that is a message
 
 
 def watch_steps(machines: Iterable[Machine], on_step: Callable[[SendStep], object]) -> None:
@@ -37,12 +38,12 @@ def _watch(machine: Machine, on_step: Callable[[SendStep], object]) -> None:
     send, output = machine.transmit, machine.outbox or machine
 
     def transmit(source: NodeId, targets: tuple[NodeId, ...], message: object) -> None:
-        (cause,) = output.cause
+        (cause,), sender = output.cause, ""
         if type(cause) is SendEvent or type(cause) is DuplicateEvent:
-            cause = cause.message
+            cause, sender = cause.message, cause.node
         elif type(cause) is not Timer:
             cause = None
-        on_step(SendStep(source, cause, targets, message, machine.is_sending_early))
+        on_step(SendStep(source, cause, targets, message, machine.is_sending_early, sender))
         send(source, targets, message)
 
     machine.transmit = transmit

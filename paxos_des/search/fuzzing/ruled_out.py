@@ -1,4 +1,4 @@
-"""Which kinds of run the user's settings remove from the default search, and which keys do so."""
+"""Which kinds of run and plots the user's settings remove from the default search, and how."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
@@ -6,9 +6,15 @@ from functools import cache
 
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.fuzzing.default_search import Unnamed, as_fuzzed, planned_kinds
+from paxos_des.search.fuzzing.default_search import (
+    Unnamed,
+    as_fuzzed,
+    planned_kinds,
+    safety_scenario,
+)
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.strategies.many_scenarios import DRAWN
+from paxos_des.search.fuzzing.strategies.plots.runs import TRICKS, allowed_tricks
 from paxos_des.sim.link_words import join_names
 from paxos_des.support.diagnostics import reporting
 
@@ -17,11 +23,12 @@ _NAMED = "name"
 
 
 @reporting(is_silent=True)  # the user has not chosen the sets of keys that this tries
-def ruled_out_kinds(scenario: Scenario) -> dict[str, list[str]]:
-    """Return each kind that the search would have without the user's keys, and the keys to omit.
+def ruled_out_parts(scenario: Scenario) -> dict[str, list[str]]:
+    """Return each kind of run or trick of a plot that the search would have without the user's
+    keys, and the keys to omit.
 
     Beginning with the keys that the protocol requires, each key is put back unless it rules the
-    kind out.
+    part out.
     """
     values = scenario.given_values() | {"protocol": scenario.protocol}
     keys = [key for key in values if key not in ("protocol", _NAMED)]
@@ -32,12 +39,12 @@ def ruled_out_kinds(scenario: Scenario) -> dict[str, list[str]]:
     def planned_with(kept: frozenset[str]) -> list[str] | None:
         try:
             other = Unnamed(None, {key: values[key] for key in values if key in kept}).scenario()
-            return planned_kinds(as_fuzzed(other, DEFAULT, is_named=False)[0])
+            return _planned_parts(as_fuzzed(other, DEFAULT, is_named=False)[0])
         except ScenarioError:
             return None
 
     required = _required(keys, lambda kept: planned_with(kept) is not None)
-    planned, found = planned_kinds(scenario), {}
+    planned, found = _planned_parts(scenario), {}
     for kind in planned_with(required) or ():
         if kind in planned:
             continue
@@ -47,6 +54,10 @@ def ruled_out_kinds(scenario: Scenario) -> dict[str, list[str]]:
                 kept |= {key}
         found[kind] = [key for key in keys if key not in kept] or [_NAMED]
     return found
+
+
+def _planned_parts(scenario: Scenario) -> list[str]:
+    return [*planned_kinds(scenario), *allowed_tricks(safety_scenario(scenario))]
 
 
 def _required(keys: list[str], is_valid: Callable[[frozenset[str]], bool]) -> frozenset[str]:
@@ -63,9 +74,14 @@ def _required(keys: list[str], is_valid: Callable[[frozenset[str]], bool]) -> fr
 
 def about_ruled_out(ruled_out: Mapping[str, list[str]]) -> Iterator[str]:
     """Yield a sentence for each set of keys."""
-    kinds_by_keys = defaultdict(list)
-    for kind, keys in ruled_out.items():
-        kinds_by_keys[tuple(keys)].append(kind)
-    for named, kinds in kinds_by_keys.items():
+    parts_by_keys = defaultdict(list)
+    for part, keys in ruled_out.items():
+        parts_by_keys[tuple(keys)].append(part)
+    for named, parts in parts_by_keys.items():
+        phrases = []
+        if kinds := [part for part in parts if part not in TRICKS]:
+            phrases.append(f"runs of the kind {join_names(kinds)}")
+        if tricks := [part for part in parts if part in TRICKS]:
+            phrases.append(f"plots with {join_names(tricks)}")
         cause = "naming a scenario" if named == (_NAMED,) else f"setting {join_names(named)}"
-        yield f"runs of the kind {join_names(kinds)}: fuzz without {cause}"
+        yield f"{', and '.join(phrases)}: fuzz without {cause}"

@@ -3,6 +3,7 @@
 import pytest
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.search import fuzz
 
 ONCE = {"client_retries": "off", "request_timeout": "100ms", "max_in_flight": 1}
 
@@ -72,3 +73,53 @@ def test_a_client_of_paxos_leaves_a_failed_leader():
     run = simulate(Scenario(leaders=2, requests=30, **keys), seed=1)
     assert (run.verdict, run.client_history[-1].type) == ("ok", "ok")
     assert 0 < run.stats.unanswered < 10
+
+
+class WarmsUp(Counter):
+    """Refuses all requests at first, as during an election."""
+
+    def on_request(self, request):
+        if self.now < 0.5:
+            self.refuse(request)
+        else:
+            super().on_request(request)
+
+
+@pytest.mark.parametrize(("given_up", "answered"), [("counted", 0), ("replaced", 4)])
+def test_a_refused_request_is_replaced_after_its_timeout(given_up, answered):
+    run = simulate(Scenario(protocol=WarmsUp, nodes=1, requests=4, given_up=given_up, **ONCE))
+
+    assert (run.stats.answered, run.finished) == (answered, True)
+    assert run.stats.messages["Request"] == (9 if answered else 4)
+
+
+def test_a_client_that_crashes_replaces_each_request_that_it_has_lost():
+    crashes = {"at": "3ms", "crash-loop": "client-0", "count": 5, "interval": "33ms"}
+    keys = {"nodes": 1, "clients": 2, "requests": 16, "drop": 0.2, "fsync": "1ms", **ONCE}
+    scenario = Scenario(protocol=Counter, given_up="replaced", faults=[crashes], **keys)
+
+    for seed in range(10):
+        run = simulate(scenario, seed=seed)
+        assert (run.verdict, run.finished, run.stats.answered) == ("ok", True, 16)
+
+
+@pytest.mark.parametrize(
+    "keys", [{"warm_start": "on"}, {"client_pool": "on", "arrivals": "open"}], ids=str
+)
+def test_replacements_work_with_other_keys_for_clients(keys):
+    scenario = Scenario(protocol=WarmsUp, nodes=1, requests=6, given_up="replaced", **ONCE | keys)
+
+    run = simulate(scenario, seed=0)
+
+    assert (run.verdict, run.finished) == ("ok", True)
+    assert run.stats.answered > 0
+
+
+@pytest.mark.usefixtures("no_fresh_process")
+def test_a_search_reports_how_many_requests_it_has_got_answered():
+    keys = {"protocol": WarmsUp, "nodes": 1, "client_retries": "off", "seeds": 12}
+
+    replaced, counted = fuzz(**keys), fuzz(given_up="counted", **keys)
+
+    assert replaced.answered_max >= replaced.answered_median >= 6
+    assert counted.answered_median < 6

@@ -5,14 +5,21 @@ import pickle
 import pytest
 from converging import Evicts, Gossip
 
-from paxos_des import Scenario
+from paxos_des import Node, Scenario, ScenarioError
+from paxos_des.checks.suite import CHECKS
 from paxos_des.search import fuzz
+from paxos_des.search.fuzzing.default_search import Unnamed, default_strategy
 from paxos_des.search.fuzzing.untried import untried_long_faults
-from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation, alternatives
+from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation, alternatives, with_fitting
 from paxos_des.sim.delays import ALL, quantile_function
 
 OWN = Scenario.named("own")
 LASTING = Scenario.named("lasting").replace(protocol=Gossip)
+
+
+class Echo(Node):
+    def on_request(self, request):
+        self.reply(request)
 
 
 def variants(scenario):
@@ -52,7 +59,55 @@ def test_clients_that_never_time_out_keep_their_node_and_their_timeout():
     for keys in ({"drop": 0, "nemesis": "none"}, {"request_timeout": "60s"}):
         varied = alternatives(OWN.replace(**keys))
         assert varied.keys().isdisjoint({"first_contact", "request_timeout_us"})
-    assert "request_timeout_us" not in alternatives(OWN.replace(client_retries="off"))
+
+
+def test_clients_that_do_not_retry_ask_more_or_wait_longer_unless_the_user_has_said_otherwise():
+    once = OWN.replace(protocol=Echo, client_retries="off")
+
+    assert alternatives(once)["given_up"] == ["replaced"]
+    assert alternatives(once)["request_timeout_us"] == [300_000, 1_200_000]
+    assert "given_up" not in alternatives(once.replace(requests=20))
+    assert "request_timeout_us" not in alternatives(once.replace(request_timeout="200ms"))
+
+
+def test_a_variant_loses_only_the_key_that_does_not_fit():
+    variant = with_fitting(Scenario(arrivals="poisson"), {"think_max_us": 5_000, "requests": 7})
+
+    assert (variant.think_max_us, variant.requests) == (0, 7)
+
+
+@pytest.mark.sampled(every=4)
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"client_retries": "off"},
+        {},
+        {"think_min": "50ms"},
+        {"max_in_flight": 3},
+        {"arrivals": "poisson"},
+        {"transport": "ordered"},
+        {"clients": 1},
+        {"request_timeout": "2s"},
+    ],
+    ids=str,
+)
+def test_no_variant_is_invalid_with_ordinary_keys(keys, monkeypatch):
+    refused, derive = [], Scenario.derive
+
+    def watched(scenario, **changes):
+        try:
+            return derive(scenario, **changes)
+        except ScenarioError as error:
+            refused.append(str(error))
+            raise
+
+    search = default_strategy(Unnamed(Echo, keys).scenario(), CHECKS)
+    monkeypatch.setattr(Scenario, "derive", watched)
+
+    kinds = {search.attempt(seed).kind for seed in range(216, 256)}
+
+    assert {"random", "takeovers", "liveness", "long lags"} <= kinds
+    assert refused == []
 
 
 def test_faults_last_longer_only_if_they_can_overlap_anyway():

@@ -8,18 +8,16 @@ Only afterwards does the other member fail, so that the cluster depends on them.
 """
 
 from collections.abc import Iterator
-from contextlib import suppress
 from math import ceil
 from typing import Any
 
 from paxos_des.cluster.faults.lasting_faults import spared_together
-from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.protocol.expected_reports import may_recover
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.fuzzing.variation import step_kinds
+from paxos_des.search.fuzzing.variation import step_kinds, with_fitting
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Random
 from paxos_des.sim.delays import median_us
@@ -64,9 +62,9 @@ def with_laggards(lasting: Scenario, seed: int) -> Scenario | None:
         sides = tuple(sorted(laggards)), tuple(name for name in servers if name not in laggards)
         faults = [Fault(at_us, "partition", groups=sides, duration_us=end_us - at_us)]
     faults += [Fault(end_us - 1, "leave", (name,), state="crash") for name in lost]
-    with suppress(ScenarioError):  # other keys may rule that out
-        return without_nemesis(lasting).derive(faults=tuple(faults), **_load(lasting, end_us))
-    return None
+    keys = {"faults": tuple(faults), **_load(lasting, end_us)}
+    lagging = with_fitting(without_nemesis(lasting), keys)
+    return lagging if lagging.faults == keys["faults"] else None
 
 
 def _may_restart(lasting: Scenario) -> bool:
@@ -91,6 +89,8 @@ def _load(lasting: Scenario, end_us: int) -> dict[str, Any]:
         "think_max_us": max(lasting.think_min_us, think_us),
         "grace_period_us": max(lasting.grace_period_us, end_us),
     }
+    if lasting.arrivals != "closed":
+        del wanted["think_max_us"]
     if lasting.client_retries == "on" and "liveness_deadline" not in lasting.given_keys:
         wanted["request_timeout_us"] = max(1, lasting.request_timeout_us // HURRY)
     return {key: wanted[key] for key in wanted if key.removesuffix("_us") not in lasting.given_keys}

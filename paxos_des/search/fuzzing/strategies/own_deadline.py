@@ -21,8 +21,8 @@ class OwnDeadline(Runs):
     def skip(self, seeds: int) -> None:
         self._search.skip(seeds)
 
-    def is_due(self, seeds: int) -> bool:
-        return seeds <= OPENING
+    def is_due(self, _seed: int, place: int) -> bool:
+        return place <= OPENING
 
     def attempt(self, seed: int) -> Attempt:
         return self._search.attempt(seed)

@@ -10,7 +10,9 @@ from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.search import shrink
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.branching import Branching
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, slow_run
+from paxos_des.search.fuzzing.strategies.plots.runs import run_plots
+from paxos_des.search.fuzzing.strategies.plots.tables import SLOW_FAULTS
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.sim.choices import MESSAGES_FIRST, Choice, ChoiceKey, canonical_json
 from paxos_des.testing.examples import example_of
 
@@ -68,10 +70,10 @@ def test_some_random_runs_swap_the_order_after_a_scripted_pause():
         assert not simulate(scenario, seed=seed).violations
 
 
-def test_some_faults_at_steps_swap_the_order():
+def test_some_plots_swap_the_order():
     search = StepFaults(searched({"protocol": Worker}), CHECKS)
 
-    runs = ((seed, slow_run(search, seed)) for seed in range(100))
+    runs = ((seed, run_plots(SLOW_FAULTS, search, seed)) for seed in range(100))
     seed, short = next((seed, run) for seed, run in runs if run.attempt.violation)
 
     assert search.repeat(short, seed).violation.time_us == short.attempt.violation.time_us

@@ -1,12 +1,11 @@
 """Crashes between a handler's writes: the fault, and the search that injects it."""
 
-from collections import namedtuple
-from functools import partial
 from itertools import pairwise
 
 import pytest
-from hypothesis import Phase, given, seed, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
+from search.fuzzing.strategies.small_bugs import SYNOD, Ledger
 from shell import in_process
 
 from paxos_des import Node, PromiseMade, Scenario, VoteCast, simulate
@@ -15,10 +14,11 @@ from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import InputError, ScenarioError
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.default_search import Unnamed
-from paxos_des.search.fuzzing.strategies import split_writes
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run
-from paxos_des.testing import UntestedWarning, runs, scenarios
+from paxos_des.search.fuzzing.strategies.plots.runs import run_plots
+from paxos_des.search.fuzzing.strategies.plots.tables import SPLIT_WRITES
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.testing import UntestedWarning
 
 pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 
@@ -87,117 +87,9 @@ def test_other_crashes_take_no_number_of_writes():
         split(3, 2, when="now")
 
 
-class Ledger(Node):
-    def on_start(self):
-        self.log = self.storage.log("log")
-
-    def on_request(self, request):
-        self.log.append(request)
-        count = self.storage.get("count", 0) + len(self.log)
-        self.learned(count - 1, request, log=self.name)
-        self.reply(request)
-        if self.chance("compact early", 0.3):
-            self.compact(count)
-
-    def compact(self, count):
-        self.storage.update(log=[], count=count)
-
-
-class TornLedger(Ledger):
-    def compact(self, count):
-        del self.log[:]
-        self.storage["count"] = count
-
-
-Prepare = namedtuple("Prepare", "ballot")  # noqa: PYI024
-Promise = namedtuple("Promise", "ballot voted value")  # noqa: PYI024
-Accept = namedtuple("Accept", "ballot value")  # noqa: PYI024
-Accepted = namedtuple("Accepted", "ballot")  # noqa: PYI024
-NONE = (0, "")
-
-
-class Acceptor(Node):
-    def run(self):
-        disk = self.storage
-        while True:
-            sender, message = yield self.receive(Prepare, Accept)
-            if message.ballot < disk.get("promised", NONE):
-                continue
-            disk["promised"] = message.ballot
-            if isinstance(message, Prepare):
-                self.emit(PromiseMade(message.ballot))
-                self.send(
-                    sender, Promise(message.ballot, disk.get("voted", NONE), disk.get("value"))
-                )
-            else:
-                self.store_vote(message)
-                self.emit(VoteCast(0, message.ballot, message.value))
-                self.send(sender, Accepted(message.ballot))
-
-    def store_vote(self, accept):
-        self.storage.update(voted=accept.ballot, value=accept.value)
-
-
-class TornAcceptor(Acceptor):
-    def store_vote(self, accept):
-        self.storage["voted"] = accept.ballot
-        self.storage["value"] = accept.value
-
-
-class Proposer(Node):
-    def run(self):
-        while True:
-            yield self.sleep(0, 0.1)
-            self.storage["round"] = self.storage.get("round", 0) + 1
-            ballot = self.storage["round"], self.name
-            if promises := (yield from self.ask(Prepare(ballot), Promise)):
-                value = max(promises, key=lambda one: one.voted).value or self.name
-                if (yield from self.ask(Accept(ballot, value), Accepted)):
-                    return self.learned(0, value)
-
-    def ask(self, message, answer):
-        acceptors = [name for name in self.nodes if name.startswith("acceptor")]
-        self.send(acceptors, message)
-        replies, deadline = {}, self.env.timeout(0.1)
-        while len(replies) <= len(acceptors) // 2:
-            arrival = self.receive(answer)
-            if arrival not in (yield arrival | deadline):
-                return None
-            sender, reply = arrival.value
-            if reply.ballot == message.ballot:
-                replies[sender] = reply
-        return list(replies.values())
-
-
-SYNOD = {"acceptor": Acceptor, "proposer": Proposer}
-with_twins = pytest.mark.parametrize(
-    ("buggy", "correct", "keys"),
-    [
-        (TornLedger, Ledger, {"nodes": 1}),
-        (SYNOD | {"acceptor": TornAcceptor}, SYNOD, {"requests": 0}),
-    ],
-    ids=["ledger", "synod"],
-)
-
-
 def split_runs(protocol, keys, count):
-    """Yield runs with such crashes, each with a function that replays it."""
     search = StepFaults(Unnamed(protocol, keys).scenario(), CHECKS)
-    for number in range(4):
-        quick_run(search, number)
-    for number in range(count):
-        short = split_writes.run_split_writes(search, number)
-        yield short, partial(search.repeat, short, number)
-
-
-@with_twins
-def test_only_the_buggy_twin_fails_and_its_failures_replay(buggy, correct, keys):
-    failures = [run for run in split_runs(buggy, keys, 24) if run[0].attempt.violation]
-
-    assert failures
-    for short, replay in failures:
-        assert str(replay().violation) == str(short.attempt.violation)
-    assert not any(short.attempt.violation for short, _ in split_runs(correct, keys, 24))
+    return (run_plots(SPLIT_WRITES, search, number) for number in range(count))
 
 
 class ReportsOnce(Node):
@@ -235,7 +127,7 @@ def test_a_report_that_a_split_loses_causes_no_false_alarm(at, tmp_path):
 def test_the_crashes_keep_the_limits_of_the_nemesis(every_us):
     nemesis = {"kinds": ["crash", "pause"], "every": f"{every_us}us", "until": "400ms"}
     splits = 0
-    for short, _ in split_runs(SYNOD, {"requests": 0, "nemesis": nemesis}, 16):
+    for short in split_runs(SYNOD, {"requests": 0, "nemesis": nemesis}, 16):
         faults = [fault_of(override) for override in short.faults]
         splits += sum(fault.when == "between-writes" for fault in faults)
         assert all(fault.at_us + fault.duration_us <= 400_000 for fault in faults)
@@ -271,41 +163,3 @@ def test_a_search_without_them_says_so_and_is_not_resumed_with_them(tmp_path):
     assert report.ruled_out["split writes"] == ["disk_faults"]
     with pytest.raises(InputError, match="splits writes"):
         fuzz(protocol=Ledger, nodes=1, seeds=1, folder=tmp_path)
-
-
-@pytest.mark.quality
-@with_twins
-@pytest.mark.parametrize("first", [0, 1_000, 2_000])
-def test_fuzz_finds_the_bug_within_100_seeds(buggy, correct, keys, first):
-    seeds = range(first, first + 100)
-
-    [bug] = fuzz(protocol=buggy, seeds=seeds, max_failures=1, **keys).bugs
-
-    fixed = bug.failure.scenario.replace(protocol=correct)
-    assert simulate(fixed, schedule=bug.failure.schedule).first_violation is None
-    assert fuzz(protocol=correct, seeds=seeds, **keys).verdict == "ok"
-
-
-@pytest.mark.quality
-@pytest.mark.parametrize(
-    "keys",
-    [
-        {"protocol": TornLedger, "nodes": 1},
-        {"protocol": SYNOD | {"acceptor": TornAcceptor}, "requests": 0},
-    ],
-    ids=["ledger", "synod"],
-)
-@pytest.mark.parametrize("first", range(3))
-def test_hypothesis_finds_the_bug_within_100_examples(keys, first):
-    class Found(BaseException):
-        """Ends the test without shrinking."""
-
-    @seed(first)
-    @settings(max_examples=100, database=None, phases=[Phase.generate])
-    @given(runs(scenarios(**keys)))
-    def search(run):
-        if run.first_violation:
-            raise Found
-
-    with pytest.raises(Found):
-        search()

@@ -1,5 +1,4 @@
 import gc
-from functools import partial
 from itertools import pairwise
 
 import pytest
@@ -15,7 +14,7 @@ from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies import varied_keys
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
-from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run, slow_run
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults, quick_run
 from paxos_des.search.fuzzing.variation import step_kinds
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs
@@ -36,7 +35,7 @@ def paxos(*kinds, nemesis=(), **keys):
 
 def short_runs(scenario, count):
     search = StepFaults(scenario, CHECKS)
-    return [(slow_run if one % 4 == 3 else quick_run)(search, one) for one in range(count)]
+    return [quick_run(search, one) for one in range(count)]
 
 
 def spans(short, kinds=None):
@@ -90,26 +89,39 @@ def test_keys_of_the_user_are_not_varied():
         assert (found.requests, found.drop, found.think_max_us) == (7, 0.02, 20_000)
 
 
-def test_one_node_is_stopped_at_a_time_also_with_second_faults():
+def test_one_node_is_stopped_at_a_time():
     found = [spans(short, ("crash", "pause")) for short in short_runs(RAFT, 80)]
-    assert sum(map(len, found)) > 40
+    assert sum(map(len, found)) > 20
     assert all(end < start for some in found for (_, end), (start, _) in pairwise(some))
 
 
-def test_a_leader_is_mostly_cut_off_with_one_acceptor_and_may_restart_meanwhile():
+def test_a_leader_is_mostly_cut_off_with_one_acceptor():
     scenario = OWN.replace(protocol={"acceptor": synod.Acceptor, "proposer": synod.Proposer})
-    search, companions, restarts = StepFaults(scenario, CHECKS), [], set()
+    search, companions = StepFaults(scenario, CHECKS), []
     for number in range(60):
-        leader = None
         for fault in map(fault_of, quick_run(search, number).faults):
             if fault.kind == "partition" and fault.groups[0][0].startswith("proposer"):
-                leader, *others = fault.groups[0]
+                _, *others = fault.groups[0]
                 companions.append([name.partition("-")[0] for name in others])
-            elif fault.kind == "crash" and fault.nodes == (leader,):
-                restarts.add(number)
 
     assert companions.count(["acceptor"]) > 0.7 * len(companions)
-    assert len(restarts) > 1
+
+
+@pytest.mark.quality
+def test_a_node_is_often_cut_off_with_the_one_before_it():
+    with_rival = []
+    for short in short_runs(RAFT.replace(nodes=5), 60):
+        sides = [one.groups[0] for one in map(fault_of, short.faults) if one.kind == "partition"]
+        with_rival += [before[0] in after[1:] for before, after in pairwise(sides)]
+
+    assert sum(with_rival) > len(with_rival) / 4  # by chance, it is an eighth
+
+
+def test_without_clients_most_runs_have_a_fault_before_the_first_decision():
+    scenario = OWN.replace(protocol={"acceptor": synod.Acceptor, "proposer": synod.Proposer})
+    first_us = [min(spans(short), default=(10**9,))[0] for short in short_runs(scenario, 50)]
+
+    assert sum(at_us < 150_000 for at_us in first_us) > 30
 
 
 def test_no_voter_stops_if_the_bound_is_used_up():
@@ -135,28 +147,6 @@ def test_the_faults_as_overrides_give_the_same_run_with_the_nemesis(delay):
         alone = simulate(calm, seed=number, schedule=short.faults)
         assert not with_nemesis.nemesis.happened
         assert with_nemesis.client_history == alone.client_history
-
-
-@pytest.mark.quality
-@pytest.mark.parametrize(
-    ("bug", "twin", "nodes"),
-    [
-        (long_timeouts.LeaseNeverEnds, long_timeouts.Leased, 3),
-        (long_timeouts.GrantLostInCrash, long_timeouts.Leased, 3),
-        (long_timeouts.RemovedNodesCount, long_timeouts.Removing, 5),
-    ],
-)
-def test_bugs_behind_long_timeouts_are_found_and_their_twins_pass(bug, twin, nodes):
-    search = CoverageGuided(OWN.replace(protocol=bug, nodes=nodes), CHECKS)
-    attempt = search.attempt_aimed
-    if bug is long_timeouts.GrantLostInCrash:  # the whole mix needs about a thousand seeds
-        attempt = partial(search.attempt_kind, "slow faults")
-
-    found = next(one for one in map(attempt, range(1_000)) if one.violation)
-
-    assert simulate(found.scenario, schedule=found.schedule()).verdict == "violated"
-    fixed = found.scenario.replace(protocol=twin)
-    assert simulate(fixed, schedule=found.schedule()).verdict == "ok"
 
 
 @pytest.mark.sampled(every=2)

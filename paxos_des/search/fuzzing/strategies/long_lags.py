@@ -1,0 +1,95 @@
+"""Long liveness runs, for limits that a few dozen requests never reach.
+
+As many nodes as the protocol can spare miss several hundred requests. They then return, and as many
+of the others as possible are cut off instead. A few requests later, those return and the rest are
+cut off, so that by then a node that has lagged must lead. The partitions wait for numbers of
+replies, because nobody knows how fast the protocol is.
+"""
+
+import dataclasses
+
+from msgspec.structs import replace
+
+from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.faults.lasting_faults import spared_together
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.triggers import Trigger
+from paxos_des.search.fuzzing.strategies.calm_ending import without_weather
+from paxos_des.search.fuzzing.strategies.laggards import may_lag
+from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns, lasting_scenario
+from paxos_des.search.fuzzing.strategies.runs import Runs, Setup, without_deadline
+from paxos_des.search.fuzzing.variation import CalmVariants
+from paxos_des.search.shrinking.cuts import without_nemesis
+from paxos_des.sim.choices import Random
+
+MISSED_REQUESTS = 270
+"""Limits of 100, 128, 200, 250 and 256 entries are common."""
+STAGE_REQUESTS = 15
+"""The replies in each later stage, and for those requests that are pending at the start of one."""
+HURRY = 4
+"""The horizon allows for this many replies in each request timeout. A stall lasts until then."""
+SEEDS_PER_LONG_RUN = 256
+"""A long run has about as many events as ten others, so these runs get about 4 % of the events."""
+
+
+def may_run_long(scenario: Scenario) -> bool:
+    """Return whether the user has left the length of a run, and of its faults, to the search."""
+    has_clients = scenario.requests and scenario.definition.client_habits.gets_answers
+    is_free = scenario.given_keys.isdisjoint(("requests", "horizon")) and not scenario.faults
+    is_limited = scenario.sets_nemesis("lasts") or scenario.sets_nemesis("until")
+    return bool(has_clients) and is_free and not is_limited
+
+
+def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
+    """Return a long run in a scenario that has the ending of a liveness run."""
+    requests = MISSED_REQUESTS + 3 * STAGE_REQUESTS
+    variants = CalmVariants(without_deadline(lasting))
+    calm = {"think_max_us": lasting.think_min_us, "drop": 0.0, "duplicate": 0.0}
+    keys = variants.even_times | {key: calm[key] for key in calm if key in variants.may_vary}
+    keys["requests"] = requests
+    keys["horizon_us"] = lasting.horizon_us + requests * lasting.request_timeout_us // HURRY
+    if "client_routing" not in lasting.given_keys:  # or clients would keep asking the laggards
+        keys["client_routing"] = "sticky"
+    # Several nodes may reply to one request, but only the first reply makes a client ask again.
+    asks_at_once = lasting.arrivals == "closed" and not keys.get(
+        "think_max_us", lasting.think_max_us
+    )
+    reply = (
+        Trigger("client-*", "Reply", sends="Request") if asks_at_once else Trigger(sends="Reply")
+    )
+    if may_lag(lasting):
+        keys["faults"] = _partitions(lasting, Random(seed, "long lag"), reply)
+    return without_nemesis(lasting).derive(**keys)
+
+
+def _partitions(lasting: Scenario, random: Random, reply: Trigger) -> tuple[Fault, ...]:
+    missed, stage = replace(reply, nth=MISSED_REQUESTS), replace(reply, nth=STAGE_REQUESTS)
+    caught_up = replace(reply, nth=MISSED_REQUESTS + STAGE_REQUESTS)
+    present, faults = random.shuffled(lasting.roles.servers), []
+    for after, until in ((None, missed), (missed, stage), (caught_up, None)):
+        if absent := spared_together(lasting, present):
+            present = [name for name in present if name not in absent]
+            sides = tuple(sorted(absent)), tuple(n for n in lasting.node_names if n not in absent)
+            faults.append(Fault(0, "partition", groups=sides, after=after, until=until))
+    return tuple(faults)
+
+
+class LongLags(Runs):
+    """They take fixed seeds, because a round is too short to pay for one."""
+
+    def __init__(self, setup: Setup) -> None:
+        self._setup = setup
+
+    def is_ready(self) -> bool:
+        return False
+
+    def is_due(self, seed: int, _place: int) -> bool:
+        return seed % SEEDS_PER_LONG_RUN == SEEDS_PER_LONG_RUN - 1
+
+    def attempt(self, seed: int) -> Attempt:
+        lasting = lasting_scenario(self._setup.scenario)
+        assert lasting is not None, self._setup.scenario.name
+        liveness = LivenessRuns(self._setup.scenario, lasting, self._setup.checks)
+        attempt = liveness.attempt_in(with_long_lag(without_weather(lasting), seed), seed)
+        return dataclasses.replace(attempt, late=None)  # the deadline is not meant for such a lag
