@@ -15,6 +15,7 @@ from paxos_des.cluster.faults.lasting_faults import spared_together
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.triggers import Trigger
+from paxos_des.search.drawing.request_operations import has_endless_operations
 from paxos_des.search.fuzzing.strategies.calm_ending import without_weather
 from paxos_des.search.fuzzing.strategies.laggards import may_lag
 from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns, lasting_scenario
@@ -37,8 +38,8 @@ def may_run_long(scenario: Scenario) -> bool:
     """Return whether the user has left the length of a run, and of its faults, to the search."""
     has_clients = scenario.requests and scenario.definition.client_habits.gets_answers
     is_free = scenario.given_keys.isdisjoint(("requests", "horizon")) and not scenario.faults
-    is_limited = scenario.sets_nemesis("lasts") or scenario.sets_nemesis("until")
-    return bool(has_clients) and is_free and not is_limited
+    is_limited = any(scenario.sets_nemesis(key) for key in ("from", "until", "lasts"))
+    return bool(has_clients) and is_free and not is_limited and has_endless_operations(scenario)
 
 
 def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
@@ -51,6 +52,8 @@ def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
     keys["horizon_us"] = lasting.horizon_us + requests * lasting.request_timeout_us // HURRY
     if "client_routing" not in lasting.given_keys:  # or clients would keep asking the laggards
         keys["client_routing"] = "sticky"
+    if lasting.client_retries == "off" and "given_up" not in lasting.given_keys:
+        keys["given_up"] = "replaced"
     # Several nodes may reply to one request, but only the first reply makes a client ask again.
     asks_at_once = lasting.arrivals == "closed" and not keys.get(
         "think_max_us", lasting.think_max_us
@@ -58,16 +61,19 @@ def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
     reply = (
         Trigger("client-*", "Reply", sends="Request") if asks_at_once else Trigger(sends="Reply")
     )
-    if may_lag(lasting):
+    may_isolate = lasting.nemesis is not None and "isolated" in (lasting.nemesis.leaves or ())
+    if may_isolate and may_lag(lasting):  # a partition lasts for as long as the cluster stalls
         keys["faults"] = _partitions(lasting, Random(seed, "long lag"), reply)
     return without_nemesis(lasting).derive(**keys)
 
 
 def _partitions(lasting: Scenario, random: Random, reply: Trigger) -> tuple[Fault, ...]:
     missed, stage = replace(reply, nth=MISSED_REQUESTS), replace(reply, nth=STAGE_REQUESTS)
-    caught_up = replace(reply, nth=MISSED_REQUESTS + STAGE_REQUESTS)
+    lagged = replace(reply, nth=1 + MISSED_REQUESTS)
+    caught_up = replace(reply, nth=1 + MISSED_REQUESTS + STAGE_REQUESTS)
     present, faults = random.shuffled(lasting.roles.servers), []
-    for after, until in ((None, missed), (missed, stage), (caught_up, None)):
+    # The first one waits for a reply, because a cluster may need all its nodes in order to start.
+    for after, until in ((reply, missed), (lagged, stage), (caught_up, None)):
         if absent := spared_together(lasting, present):
             present = [name for name in present if name not in absent]
             sides = tuple(sorted(absent)), tuple(n for n in lasting.node_names if n not in absent)

@@ -32,31 +32,99 @@ class Echo(Node):
         self.reply(request)
 
 
-def test_a_node_that_has_lagged_sends_the_last_reply():
-    scenario, steps = with_long_lag(lasting_scenario(Unnamed(Raft, {}).scenario()), seed=0), []
+class Forming(Node):
+    """Serves once it has heard from all its peers."""
+
+    def on_start(self):
+        self.heard = self.storage.map("heard")
+        self.on_timer("hello")
+
+    def on_timer(self, timer):
+        self.send(self.peers, "hello")
+        self.set_timer(timer, 0.1)
+
+    def on_message(self, sender, _message):
+        self.heard[sender] = True
+
+    def on_request(self, request):
+        if len(self.heard) == len(self.peers):
+            self.reply(request)
+
+
+class Unanimous(Forming):
+    """Needs all its peers for every request."""
+
+    def on_request(self, request):
+        if len(self.heard) == len(self.peers):
+            self.heard.clear()
+            self.reply(request)
+
+
+class FromTable(Echo):
+    @staticmethod
+    def operations(_random, _client, number):
+        return "abcdefghijklmnopqrstuvwxyz"[number]
+
+
+@pytest.mark.parametrize(
+    ("protocol", "keys"),
+    [(Forming, {}), (Unanimous, {"nemesis.leaves": []}), (FromTable, {})],
+    ids=["start", "transient faults", "table"],
+)
+def test_a_long_run_keeps_the_assumptions_of_a_correct_protocol(protocol, keys):
+    assert not fuzz(protocol=protocol, seeds=LONG_SEED, shrink=False, **keys).violated
+
+
+def run_and_repliers(scenario):
+    steps = []
 
     def watch(cluster):
         watch_steps(map(cluster.machines.get, scenario.roles.servers), steps.append)
 
     run = simulate(scenario, seed=0, extend=watch)
+    return run, [step.node for step in steps if type(step.message).__name__ == "Reply"]
 
+
+def test_several_replies_to_one_request_do_not_shorten_the_lag():
+    scenario = with_long_lag(lasting_scenario(Unnamed(Echo, {}).scenario()), seed=0)
     (laggard,) = scenario.faults[0].groups[0]
-    repliers = [step.node for step in steps if type(step.message).__name__ == "Reply"]
+
+    _, repliers = run_and_repliers(scenario)
+
+    assert laggard not in repliers[50 : 2 * 256]
+    assert laggard in repliers[-20:]
+
+
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("retries", ["off", "on"])
+def test_a_node_that_has_lagged_sends_the_last_reply(retries):
+    lasting = lasting_scenario(Unnamed(Raft, {"client_retries": retries}).scenario())
+    scenario = with_long_lag(lasting, seed=0)
+    (laggard,) = scenario.faults[0].groups[0]
+
+    run, repliers = run_and_repliers(scenario)
+
     assert run.verdicts["liveness"] == "ok"
-    assert repliers.index(laggard) > 256
+    assert laggard not in repliers[10:256]
     assert repliers[-1] == laggard
 
 
-@pytest.mark.unbudgeted("fixed bug")
-def test_a_limit_of_a_hundred_slots_stalls_and_the_starter_is_not_even_late(tmp_path):
-    buggy, twin = starter_and("last_hundred", tmp_path)
+def test_a_limit_of_a_hundred_slots_misses_the_deadline(tmp_path):
+    buggy, _ = starter_and("last_hundred", tmp_path)
+    scenario = with_long_lag(lasting_scenario(Unnamed(buggy["protocol"], {}).scenario()), seed=0)
 
-    broken = fuzz(seeds=LONG_SEED, shrink=False, **buggy)
-    correct = fuzz(seeds=LONG_SEED, **twin)
+    run = simulate(scenario, seed=0, record="nothing")
 
-    assert (broken.stuck, broken.kinds) == (1, {"long lags": 1})
-    assert (correct.verdict, correct.late) == ("ok", 0)
-    assert correct.answered_max > 300
+    assert run.verdicts["liveness"] == "violated"
+    assert run.stats.answered > 256
+
+
+@pytest.mark.unbudgeted("main use")
+def test_the_starter_passes_a_long_run_and_is_not_late(tmp_path):
+    report = fuzz(seeds=LONG_SEED, **starter_and("last_hundred", tmp_path)[1])
+
+    assert (report.verdict, report.late, report.kinds) == ("ok", 0, {"long lags": 1})
+    assert report.answered_max > 300
 
 
 @pytest.mark.quality
@@ -77,7 +145,13 @@ def test_long_runs_get_at_most_a_tenth_of_the_events(monkeypatch):
 
 @pytest.mark.parametrize(
     "keys",
-    [{}, {"requests": 30}, {"horizon": "30s"}, {"nemesis.lasts": ["1ms", "600ms"]}],
+    [
+        {},
+        {"requests": 30},
+        {"horizon": "30s"},
+        {"nemesis.from": "1s"},
+        {"nemesis.lasts": ["1ms", "600ms"]},
+    ],
     ids=str,
 )
 def test_a_length_that_the_user_has_set_is_kept(keys):
