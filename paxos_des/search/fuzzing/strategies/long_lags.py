@@ -20,7 +20,7 @@ from paxos_des.search.fuzzing.strategies.calm_ending import without_weather
 from paxos_des.search.fuzzing.strategies.laggards import may_lag
 from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns, lasting_scenario
 from paxos_des.search.fuzzing.strategies.runs import Runs, Setup, without_deadline
-from paxos_des.search.fuzzing.variation import CalmVariants
+from paxos_des.search.fuzzing.variation import CalmVariants, with_fitting
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Random
 
@@ -54,20 +54,19 @@ def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
         keys["client_routing"] = "sticky"
     if lasting.client_retries == "off" and "given_up" not in lasting.given_keys:
         keys["given_up"] = "replaced"
-    # Several nodes may reply to one request, but only the first reply makes a client ask again.
-    asks_at_once = lasting.arrivals == "closed" and not keys.get(
-        "think_max_us", lasting.think_max_us
-    )
-    reply = (
-        Trigger("client-*", "Reply", sends="Request") if asks_at_once else Trigger(sends="Reply")
-    )
+    long_run = with_fitting(without_nemesis(lasting), keys)
+    # A partition lasts for as long as the cluster stalls, so it must be allowed to be permanent.
     may_isolate = lasting.nemesis is not None and "isolated" in (lasting.nemesis.leaves or ())
-    if may_isolate and may_lag(lasting):  # a partition lasts for as long as the cluster stalls
-        keys["faults"] = _partitions(lasting, Random(seed, "long lag"), reply)
-    return without_nemesis(lasting).derive(**keys)
+    if not (may_isolate and may_lag(lasting)) or lasting.may_fail_nodes:
+        return long_run
+    return with_fitting(long_run, {"faults": _partitions(long_run, Random(seed, "long lag"))})
 
 
-def _partitions(lasting: Scenario, random: Random, reply: Trigger) -> tuple[Fault, ...]:
+def _partitions(lasting: Scenario, random: Random) -> tuple[Fault, ...]:
+    reply = Trigger(sends="Reply")
+    if lasting.arrivals == "closed" and not lasting.think_max_us:
+        # Several nodes may reply to one request, but only the first reply makes a client ask again.
+        reply = Trigger("client-*", "Reply", sends="Request")
     missed, stage = replace(reply, nth=MISSED_REQUESTS), replace(reply, nth=STAGE_REQUESTS)
     lagged = replace(reply, nth=1 + MISSED_REQUESTS)
     caught_up = replace(reply, nth=1 + MISSED_REQUESTS + STAGE_REQUESTS)
