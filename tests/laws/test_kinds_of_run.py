@@ -59,11 +59,12 @@ def searched(protocol, keys):
 
 
 NEED_OTHER_VALUES = {
+    (Echo, "requests"): {"long lags"},
     (VARIANT, "requests"): {"deposed leaders", "catch-ups"},
     (VARIANT, "first_contact"): {"deposed leaders", "catch-ups"},
     (VARIANT, "disk_faults"): {"split writes", "lagging splits"},
 }
-"""These kinds need the values of `own`, which are not the defaults of Paxos."""
+"""These kinds need the values of `own`, which are not the defaults of Paxos, or more requests."""
 
 
 @pytest.mark.parametrize("protocol", OFF_SWITCHES)

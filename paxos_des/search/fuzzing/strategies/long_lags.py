@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import spared_together
 from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.triggers import Trigger
 from paxos_des.search.drawing.request_operations import has_endless_operations
@@ -37,9 +38,12 @@ SEEDS_PER_LONG_RUN = 256
 def may_run_long(scenario: Scenario) -> bool:
     """Return whether the user has left the length of a run, and of its faults, to the search."""
     has_clients = scenario.requests and scenario.definition.client_habits.gets_answers
-    is_free = scenario.given_keys.isdisjoint(("requests", "horizon")) and not scenario.faults
-    is_limited = any(scenario.sets_nemesis(key) for key in ("from", "until", "lasts"))
-    return bool(has_clients) and is_free and not is_limited and has_endless_operations(scenario)
+    nemesis, usual = scenario.nemesis, Scenario.named(ProtocolDefinition.preset).nemesis
+    for key in ("from_us", "until_us", "lasts_us"):
+        if scenario.sets_nemesis(key) and getattr(nemesis, key, None) != getattr(usual, key):
+            return False
+    is_free = "requests" not in scenario.given_keys and not scenario.faults
+    return bool(has_clients) and is_free and has_endless_operations(scenario)
 
 
 def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
