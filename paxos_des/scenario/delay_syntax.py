@@ -28,10 +28,10 @@ _ALLOWED = (
 )
 
 
-def parse_delay(found: object, where: str, *, is_link: bool = True) -> Delay:
+def parse_delay(found: object, where: str, *, is_link: bool = True, is_life: bool = False) -> Delay:
     try:
         if isinstance(found, str):
-            return _of_text(found)
+            return _of_text(found, is_life=is_life)
         if isinstance(found, Mapping):
             return read_delay(parse.convert(found, SampleKeys, ""), is_link=is_link)
     except ScenarioError as error:
@@ -43,23 +43,27 @@ def parse_delay(found: object, where: str, *, is_link: bool = True) -> Delay:
 AnyDelay = parse.WrittenAs[Delay, "delay", partial(parse_delay, is_link=False)]
 LinkDelay = parse.WrittenAs[Delay, "delay", parse_delay]
 """The time of a message, of which a file may have the round trips."""
+LifeDelay = parse.WrittenAs[Delay, "delay", partial(parse_delay, is_link=False, is_life=True)]
+"""The time for which a machine is up or down, which may be far longer than any run."""
 
 
 @lru_cache(maxsize=1024)
-def _of_text(line: str) -> Delay:
+def _of_text(line: str, *, is_life: bool) -> Delay:
+    longest = (delays.DELAY_US_MAX, "1,000 years") if is_life else parse.TEN_YEARS
+    duration_us = partial(parse.duration_us, longest=longest)
     name, *words = line.split() or [""]
     if not name.isalpha():
-        return Constant(parse.duration_us(line, ""))
+        return Constant(duration_us(line, ""))
     if name in ("quantiles", "samples"):
         one_way: Callable[[int], int] = round
         if words[:1] == ["round-trip"]:
             del words[0]
             one_way = parse.half_us
         if name == "samples":
-            return Empirical(_samples_us(words, one_way))
+            return Empirical(_samples_us(words, lambda time: one_way(duration_us(time, name))))
         pairs = [word.partition(":")[::2] for word in words]
         return Quantiles(
-            tuple((_number(share), one_way(parse.duration_us(us, name))) for share, us in pairs)
+            tuple((_number(share), one_way(duration_us(us, name))) for share, us in pairs)
         )
     if name not in _KINDS:
         parse.reject("", line, _ALLOWED, did_you_mean(name, (*_KINDS, "quantiles", "samples")))
@@ -69,21 +73,23 @@ def _of_text(line: str) -> Delay:
         parse.reject("", line, f"{name} followed by {parts}")
     delay: Delay = _KINDS[name](
         **{
-            key.name: parse.duration_us(word, "") if key.name.endswith("_us") else _number(word)
+            key.name: duration_us(word, "") if key.name.endswith("_us") else _number(word)
             for key, word in zip(keys, words, strict=False)
         }
     )
+    if isinstance(delay, delays.Lognormal) and not is_life:
+        delay.require_tail(*longest)
     return delay
 
 
-def _samples_us(words: list[str], one_way: Callable[[int], int]) -> tuple[int, ...]:
+def _samples_us(words: list[str], read_us: Callable[[str], int]) -> tuple[int, ...]:
     delays_us: list[int] = []
     for word in words:
         counted = re.fullmatch(r"(.*)\*([0-9]{1,18})", word)
         time, count = (counted[1], int(counted[2])) if counted else (word, 1)
         if len(delays_us) + count > delays.SAMPLES_MAX:
             parse.reject("", len(delays_us) + count, f"up to {delays.SAMPLES_MAX:,} samples")
-        delays_us += [one_way(parse.duration_us(time, "samples"))] * count
+        delays_us += [read_us(time)] * count
     return tuple(delays_us)
 
 

@@ -42,7 +42,7 @@ class RoundTrips:
     whole: "RoundTrips | None" = field(default=None, repr=False, compare=False)
     """The matrix with all cities, for other scenarios that are made from this one."""
     conflicts: tuple[tuple[Way, str], ...] = field(default=(), repr=False, compare=False)
-    """The ways for which a file has several times, each with the error for using it."""
+    """The ways for which a file has a bad time, or several, each with the error for using it."""
 
     def between(self, cities: frozenset[str]) -> "RoundTrips":
         """Return the part that these cities use, in their spelling. Unknown ones are omitted."""
@@ -158,21 +158,19 @@ def nodes_by_region(
 def region_of_nodes(
     rules: tuple[Way, ...], nodes: tuple[NodeId, ...], matrix: RoundTrips | None, where: str
 ) -> dict[NodeId, str]:
-    """Return the city of each node, where later rules win. Without a matrix, nodes have none."""
-    if matrix is None:
-        if rules:
-            parse.reject(where, dict(rules), "none without latency_matrix, which is 'none'")
-        return {}
+    """Return the city of each node, where later rules win. Only a matrix needs one for all."""
     found: dict[NodeId, str] = {}
     for pattern, city in rules:
         matching = [node for node in nodes if fnmatchcase(node, pattern)]
         if not matching:
             parse.reject(where, pattern, "a pattern that matches some node")
-        if matrix.all.find(city) is None:
+        if matrix is not None and matrix.all.find(city) is None:
             hint = did_you_mean(city, matrix.all.cities)
             place = f"{where}, {describe_input(pattern)}"
             parse.reject(place, city, "a city of latency_matrix", hint)
         found |= dict.fromkeys(matching, city)
+    if matrix is None:
+        return found
     for node in nodes:
         if node not in found:
             parse.reject_missing(f"{where}, {node}", "a city for every node, under latency_matrix")
@@ -195,7 +193,7 @@ def warn_of_slow_diagonal(matrix: RoundTrips, regions: Mapping[NodeId, str]) -> 
 
 
 def _require_times(matrix: RoundTrips, cities: set[str], where: str) -> None:
-    """Refuse a gap, or several times, between two cities that have nodes."""
+    """Refuse a gap, a bad time or several times between two cities that have nodes."""
     known = {city: matrix.find(city) or city for city in sorted(cities)}
     for way, message in matrix.conflicts:
         if all(city in known.values() for city in way):

@@ -11,7 +11,7 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from paxos_des.errors import describe_input, mismatch
+from paxos_des.errors import ScenarioError, describe_input, mismatch
 from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
@@ -58,7 +58,7 @@ def read_round_trips(
     path: Path, where: str
 ) -> tuple[set[str], dict[Way, Fraction], dict[Way, str]]:
     """Return the cities of a file, the round trips that it has, in microseconds, and an error
-    message for each way that has several times.
+    message for each way that has a bad time, or several.
     """
     text = parse.read_text(path, where, BYTES_MAX, any_code_page=True)
     in_json = is_json(text) or (path.suffix.lower() == ".json" and _OPENS.search(text))
@@ -75,7 +75,11 @@ def read_round_trips(
     for line, way, cell in cells:
         if not is_gap(cell):
             place = f"{in_line(where, line)}, {describe_way(*way)}"
-            time_us = factor * form.time_us(cell, place)
+            try:
+                time_us = factor * form.time_us(cell, place)
+            except ScenarioError as error:  # it matters only if both cities have nodes
+                conflicts.setdefault(way, str(error))
+                continue
             if times_us.setdefault(way, time_us) != time_us:
                 allowed = "one time for these cities: an earlier line has another"
                 conflicts.setdefault(way, mismatch(place, allowed, describe_input(cell)))

@@ -40,12 +40,15 @@ class DowntimePanel(Panel):
     def __init__(self, table: pd.DataFrame, by: Sequence[str]) -> None:
         super().__init__(table, DOWNTIME, "mean", by)
         self.unit, self.factor = "", SECOND_US
+        # Without an upper bound, the estimate and its sources are guesses.
+        is_open = self.points["high"] == float("inf")
+        self.points.loc[is_open, "estimate"] = self.points["low"].fillna(0)
         self._totals_s = self.points["estimate"] / SECOND_US
         least_s = max(min(TICKS_S), NEGLIGIBLE * self._totals_s.min())
         self.shown = self._totals_s.where(self._totals_s >= least_s)
         self._sources_s = {}  # NaN where they are too small to draw
         for name in PARTS:
-            times_s = estimates(table, name, by, "mean")["estimate"] / SECOND_US
+            times_s = estimates(table, name, by, "mean")["estimate"].mask(is_open) / SECOND_US
             is_visible = (times_s >= least_s) & self._totals_s.notna()
             if (is_visible & (times_s >= NEGLIGIBLE * self._totals_s)).any():
                 self._sources_s[name] = times_s.where(is_visible)

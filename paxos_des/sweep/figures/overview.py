@@ -353,10 +353,13 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
         said += [f"{names[one]} has {size}." for (one,), size in sizes.items()]
     if spares_primary(table):
         said.append("The primary never failed.")
-    if measured := measured_time(table):
+    if has_long_run(table):
+        said.append("The time per year in which requests are late, if failures are independent.")
+    elif measured := measured_time(table):
         said.append(measured)
     if table.duplicated(list(varied)).any():
-        said.append("Bars: 95% confidence, unless all runs agree.")
+        unless = "including untried outages" if has_long_run(table) else "unless all runs agree"
+        said.append(f"Bars: 95% confidence, {unless}.")
     else:
         said.append("One run for each point, so there are no intervals.")
     if has_long_run(table):

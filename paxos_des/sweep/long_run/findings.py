@@ -1,0 +1,124 @@
+"""What the trials imply for all other states, and what the lasting outages cost.
+
+Hardships are assumed not to help (the system is *coherent*). So a state is at least as late as any
+milder one, and at most as late as any worse one.
+"""
+
+import sys
+from functools import cache
+from math import sqrt
+from typing import NamedTuple
+
+import msgspec
+
+from paxos_des.sim.link_words import join_names
+from paxos_des.sweep.long_run.chain import Flow, OutageChain, Situation, State
+from paxos_des.sweep.long_run.columns import NO_QUORUM, STALLED
+from paxos_des.sweep.long_run.watch import Watched
+
+STANDARD_ERRORS = 3
+"""The margin of a partial stall. It is wide because late requests come in bursts."""
+
+
+class Outage(msgspec.Struct):
+    """All lasting losses that have the same cause."""
+
+    cause: str
+    source: str  # the column to which they belong
+    late: float  # the share of the requests
+    share: float = 0  # of all time
+    sure_share: float = 0  # the part that trials have shown
+
+
+class Lateness(NamedTuple):
+    """The share of late requests in a state."""
+
+    estimate: float
+    most: float
+    is_known: bool  # whether trials have shown if any request is served
+
+
+class Findings:
+    """The results of the trials so far."""
+
+    def __init__(self, chain: OutageChain) -> None:
+        self._chain = chain
+        self._tried: list[tuple[int, State, Lateness]] = []  # with their hardships
+        self._implied: dict[State, tuple[int, Lateness]] = {}  # by this many of those
+        self.tolerated: set[object] = set()  # the declared shortfalls that did not stop service
+
+    def add(self, state: State, watched: Watched) -> None:
+        late = watched.lasting
+        most = late + STANDARD_ERRORS * sqrt(late * (1 - late) / (watched.requests / 2))
+        self._tried.append((state.hardships, state, Lateness(late, min(most, 1), is_known=True)))
+        if watched.serves and (shortfall := self._chain.shortfall(state.down)):
+            self.tolerated |= {(shortfall, state.has_lost_leader), (shortfall, False)}
+
+    def forget_stalls(self) -> None:
+        self._tried, self._implied = [one for one in self._tried if one[2].estimate < 1], {}
+
+    def is_known(self, state: State) -> bool:
+        return self.lateness(state).is_known
+
+    def serves(self, state: State) -> bool:
+        return self.lateness(state).estimate < 1
+
+    def lacks_quorum(self, state: State) -> bool:
+        """Guess from the declared quorums, unless the cluster has served with as few nodes."""
+        shortfall = self._chain.shortfall(state.down)
+        return bool(shortfall) and (shortfall, state.has_lost_leader) not in self.tolerated
+
+    def lateness(self, state: State) -> Lateness:
+        count, found = self._implied.get(state, (0, Lateness(0, 1, is_known=False)))
+        hardships = state.hardships if count < len(self._tried) else 0
+        for other, _, result in self._tried[count:]:
+            if other == hardships:
+                self._implied[state] = sys.maxsize, result  # no later trial overrules its own
+                return result
+            if not other & ~hardships and result.estimate > found.estimate:
+                is_known = found.is_known or result.estimate == 1
+                found = Lateness(result.estimate, max(result.estimate, found.most), is_known)
+            elif not hardships & ~other and result.estimate < 1:
+                most = max(min(found.most, result.most), found.estimate)
+                found = Lateness(found.estimate, most, is_known=True)
+        self._implied[state] = max(count, len(self._tried)), found
+        return (
+            found if found.is_known or not self.lacks_quorum(state) else found._replace(estimate=1)
+        )
+
+    def outages(self, flow: Flow) -> tuple[list[Outage], float]:
+        """Return the outages, and the share of all time that they could still be missing."""
+        by_cause: dict[tuple[str, str, float], Outage] = {}
+        missing, involved = flow.unsure_share, cache(self._involved)
+        for situation, share in flow.shares.items():
+            state, sure_share = situation.state, flow.sure_shares[situation]
+            late, most, _ = self.lateness(state)
+            missing += sure_share * (most - late) - (share - sure_share) * late
+            if late and share:
+                source = NO_QUORUM if late == 1 and self._chain.shortfall(state.down) else STALLED
+                key = self._describe(situation, involved(state)), source, late
+                outage = by_cause.setdefault(key, Outage(*key))
+                outage.share += share
+                outage.sure_share += sure_share
+        return list(by_cause.values()), max(missing, 0)
+
+    def _involved(self, state: State) -> int:
+        """Return the faults of the mildest trial that was as late, so as not to blame bystanders."""
+        hardships, late, causes = state.hardships, self.lateness(state).estimate, [state.failed]
+        for other, tried, result in self._tried:
+            if result.estimate >= late and not other & ~hardships:
+                causes.append(tried.failed)
+        return min(causes, key=int.bit_count)
+
+    def _describe(self, situation: Situation, involved: int) -> str:
+        chain, (units, _, state) = self._chain, situation
+        places = (place for place in chain.places_of(involved) if units >> place & 1)
+        down = list(dict.fromkeys(chain.units[place].name for place in places))
+        text = f"{join_names(down) if down else 'no node'} down"
+        if stale := chain.nodes_of(state.stale & involved):
+            return f"{text}, after {join_names(stale)} missed requests"
+        if returned := chain.nodes_of(involved & ~state.down):
+            return f"{text}, after {join_names(returned)} returned"
+        if state.has_lost_leader and self.serves(state._replace(has_lost_leader=False)):
+            return f"{text}, including the leader"
+        return text
