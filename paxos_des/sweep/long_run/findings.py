@@ -45,17 +45,14 @@ class Findings:
         self._chain = chain
         self._tried: list[tuple[int, State, Lateness]] = []  # with their hardships
         self._implied: dict[State, tuple[int, Lateness]] = {}  # by this many of those
-        self.tolerated: set[object] = set()  # the declared shortfalls that did not stop service
+        self._tolerated: set[object] = set()  # the declared shortfalls that did not stop service
 
     def add(self, state: State, watched: Watched) -> None:
         late = watched.lasting
         most = late + STANDARD_ERRORS * sqrt(late * (1 - late) / (watched.requests / 2))
         self._tried.append((state.hardships, state, Lateness(late, min(most, 1), is_known=True)))
         if watched.serves and (shortfall := self._chain.shortfall(state.down)):
-            self.tolerated |= {(shortfall, state.has_lost_leader), (shortfall, False)}
-
-    def forget_stalls(self) -> None:
-        self._tried, self._implied = [one for one in self._tried if one[2].estimate < 1], {}
+            self._tolerated |= {(shortfall, state.has_lost_leader), (shortfall, False)}
 
     def is_known(self, state: State) -> bool:
         return self.lateness(state).is_known
@@ -66,7 +63,7 @@ class Findings:
     def lacks_quorum(self, state: State) -> bool:
         """Guess from the declared quorums, unless the cluster has served with as few nodes."""
         shortfall = self._chain.shortfall(state.down)
-        return bool(shortfall) and (shortfall, state.has_lost_leader) not in self.tolerated
+        return bool(shortfall) and (shortfall, state.has_lost_leader) not in self._tolerated
 
     def lateness(self, state: State) -> Lateness:
         count, found = self._implied.get(state, (0, Lateness(0, 1, is_known=False)))
@@ -82,13 +79,12 @@ class Findings:
                 most = max(min(found.most, result.most), found.estimate)
                 found = Lateness(found.estimate, most, is_known=True)
         self._implied[state] = max(count, len(self._tried)), found
-        return (
-            found if found.is_known or not self.lacks_quorum(state) else found._replace(estimate=1)
-        )
+        is_guessed = not found.is_known and self.lacks_quorum(state)
+        return found._replace(estimate=1) if is_guessed else found
 
     def outages(self, flow: Flow) -> tuple[list[Outage], float]:
         """Return the outages, and the share of all time that they could still be missing."""
-        by_cause: dict[tuple[str, str, float], Outage] = {}
+        by_cause: dict[tuple[str, str, bool], Outage] = {}
         missing, involved = flow.unsure_share, cache(self._involved)
         for situation, share in flow.shares.items():
             state, sure_share = situation.state, flow.sure_shares[situation]
@@ -96,17 +92,20 @@ class Findings:
             missing += sure_share * (most - late) - (share - sure_share) * late
             if late and share:
                 source = NO_QUORUM if late == 1 and self._chain.shortfall(state.down) else STALLED
-                key = self._describe(situation, involved(state)), source, late
-                outage = by_cause.setdefault(key, Outage(*key))
+                cause = self._describe(situation, involved(state))
+                outage = by_cause.setdefault((cause, source, late < 1), Outage(cause, source, late))
                 outage.share += share
+                outage.late += (late - outage.late) * share / outage.share  # a running mean
                 outage.sure_share += sure_share
         return list(by_cause.values()), max(missing, 0)
 
     def _involved(self, state: State) -> int:
-        """Return the faults of the mildest trial that was as late, so as not to blame bystanders."""
+        """Return the faults of the mildest trial that was as late. Others are bystanders."""
         hardships, late, causes = state.hardships, self.lateness(state).estimate, [state.failed]
+        has_quorum = not self._chain.shortfall(state.down)
         for other, tried, result in self._tried:
-            if result.estimate >= late and not other & ~hardships:
+            is_milder = result.estimate >= late and not other & ~hardships
+            if is_milder and has_quorum != bool(self._chain.shortfall(tried.down)):
                 causes.append(tried.failed)
         return min(causes, key=int.bit_count)
 
@@ -119,6 +118,5 @@ class Findings:
             return f"{text}, after {join_names(stale)} missed requests"
         if returned := chain.nodes_of(involved & ~state.down):
             return f"{text}, after {join_names(returned)} returned"
-        if state.has_lost_leader and self.serves(state._replace(has_lost_leader=False)):
-            return f"{text}, including the leader"
-        return text
+        with_leader = self.lateness(state._replace(has_lost_leader=False))
+        return text if with_leader.estimate else f"{text}, including the leader"

@@ -7,22 +7,16 @@ from paxos_des.node.runtime.vote_reports import RecordedVote
 from paxos_des.sim.events import EmitEvent
 from paxos_des.sweep.long_run.chain import State, Voters, bits_of
 from paxos_des.sweep.long_run.stage import OutageStage, Steps
-from paxos_des.sweep.long_run.watch import STEP_US, Pace, TimerLengths, Watched, watch
+from paxos_des.sweep.long_run.watch import STEP_US, Pace, Watched, watch
 
-SURVEY_REQUESTS = 60
-"""If 5 % of the requests were late, this many in a row would be in time in 5 % of all cases."""
-STEP_REQUESTS = 5
-"""On the way to a state. A node that is down then misses some writes."""
-HOLD = 0.5
-"""The share of the patience for which a node that returns stays down, so that the others notice."""
-ELECTIONS = 3
-"""For each candidate. One that wins none of these probably never leads."""
-LONG_US, LONGEST_US = 660_000_000, 3_720_000_000
-"""A long outage outlasts a delay of ten minutes, and one of an hour if that is cheap."""
-CHEAP_EVENTS, LONG_EVENTS = 50_000, 500_000
-"""After that many, a long outage ends as soon as it has lasted for `LONG_US`, or at once."""
-REPAIRS = 10
-"""No outage lasts for this many mean repair times."""
+SURVEY_STREAK = 60  # if 5 % of all requests are late, only 5 % of such streaks are in time
+STEP_STREAK = 5  # on the way to a state; a node that is down then misses some writes
+HOLD = 0.5  # of the patience: a node that returns stays down until the others have noticed
+ELECTIONS = 3  # for each candidate; one that wins none of these probably never leads
+LONG_US = 660_000_000  # a long outage outlasts a delay of ten minutes
+LONGEST_US, CHEAP_EVENTS = 3_720_000_000, 50_000  # and one of an hour, if that is this cheap
+LONG_EVENTS = 500_000  # it ends after these in any case
+REPAIRS = 10  # no outage lasts for this many mean repair times
 
 type Seen = list[tuple[State, Watched]]
 """The states that a run has watched, in order."""
@@ -48,9 +42,9 @@ def survey(stage: OutageStage, pace: Pace) -> Steps[Survey]:
     stage.cluster.trace.observe(RecordedVote, on_vote)
     yield stage.env.timeout(STEP_US)
     stage.keep_down(0)
-    healthy = yield from watch(stage, Pace(pace.patience_us, TimerLengths(), 0, SURVEY_REQUESTS))
+    healthy = yield from watch(stage, Pace(pace.patience_us, streak=SURVEY_STREAK))
     pace, candidates, seen = pace._replace(usual=healthy.timers), stage.candidates, []
-    thorough, of_leader = pace._replace(requests=SURVEY_REQUESTS), _of_leader(stage)
+    thorough, of_leader = pace._replace(streak=SURVEY_STREAK), _of_leader(stage)
     faults = sorted(stage.chain.faults.values(), key=lambda fault: not fault & of_leader)
     for fault in faults if healthy.serves else ():
         is_leader = bool(fault & _of_leader(stage))
@@ -65,23 +59,23 @@ def survey(stage: OutageStage, pace: Pace) -> Steps[Survey]:
 
 
 def try_state(
-    stage: OutageStage, state: State, pace: Pace, never_lead: set[NodeId], *, is_slow: bool = False
+    stage: OutageStage, state: State, pace: Pace, may_lead: set[NodeId], *, is_slow: bool = False
 ) -> Steps[Seen]:
     """Stage a state, and watch it last, unless its stale nodes cannot miss any request.
 
     Nodes fail one by one if the pace gives the cluster time to adapt. With `is_slow` they do too,
-    and the first stays down for long. Nodes that cannot be made to lead are added to `never_lead`.
+    and the first stays down for long. Nodes that never get the lead are removed from `may_lead`.
     """
-    step = pace._replace(requests=min(pace.requests, STEP_REQUESTS))
+    step = pace._replace(streak=min(pace.streak, STEP_STREAK))
     seen: Seen = []
-    yield from watch(stage, Pace(pace.patience_us, requests=1))
+    yield from watch(stage, Pace(pace.patience_us, streak=1))
     movable = state.failed & ~state.stale if state.has_lost_leader else state.failed
     losers = {*stage.chain.nodes_of(movable)}
     wanted = {node for node in stage.candidates if (node in losers) == state.has_lost_leader}
-    yield from _move_lead(stage, wanted - never_lead, step._replace(least_us=0))
+    yield from _move_lead(stage, wanted & may_lead, step._replace(least_us=0))
     if wanted and stage.leader not in wanted:
-        never_lead |= wanted
-        never_lead -= {stage.leader}
+        may_lead -= wanted
+        may_lead |= {stage.leader} & {*stage.candidates}
         state = state._replace(has_lost_leader=bool(_of_leader(stage) & state.failed))
     steps, down = [state.stale] if state.stale else [], 0
     if is_slow or pace.least_us:
@@ -126,7 +120,7 @@ def _move_lead(stage: OutageStage, wanted: set[NodeId], pace: Pace) -> Steps[Non
 
 
 def _wait_long(stage: OutageStage, fault: int, pace: Pace) -> Steps[None]:
-    """A protocol that polls its clock may replace a node, or give up, without any sign before."""
+    """Wait for a protocol that polls its clock, and then replaces a node or gives up."""
     repair_rate = min(stage.chain.repair_rates[place] for place in stage.chain.places_of(fault))
     longest_us = min(max(LONGEST_US, pace.patience_us), REPAIRS / repair_rate)
     while (elapsed_us := stage.env.now - stage.changed_us) < longest_us:

@@ -11,20 +11,16 @@ from typing import NamedTuple
 
 from paxos_des.sweep.long_run.stage import OutageStage, Steps
 
-CALM_US, CALM_REQUESTS = 3_000_000, 10
-"""Service takes at least this long without a late request, and usually this many requests."""
-RELAPSES, SAMPLE_FACTOR = 0.4, 12
-"""A partial stall is measured until it has had this many bursts of late requests, or else this many
-requests, for each one that service would take."""
-STALL_TIMERS, SERVICE_TIMERS = 3, 1.5
-"""A verdict waits this many times the longest timer. It may only start the first of two elections."""
-TIMER_MAX_US = 1_200_000_000
-"""A longer timer is not awaited, unless the watch is as patient."""
-GROWTH = 1.5
-"""A timer is unusual if it is this many times as long as those of a healthy cluster."""
-STEP_US, LOOKS = 1_000_000, 16
-"""Looks come at random within a step, so that faults meet periodic timers at any phase. In a long
-watch, a step is the time so far divided by `LOOKS`."""
+CALM_US = 3_000_000  # service takes at least this long without a late request
+STREAK = 10  # and usually this many requests in a row
+RELAPSES = 0.4  # a partial stall is measured until its bursts of late requests are this share
+SAMPLE_STREAKS = 12  # of a streak, or for this many streaks
+STALL_FACTOR = 3  # times the longest timer, which may only start the first of two elections
+SERVICE_FACTOR = 1.5  # likewise for service, so that the timer's effect can show
+TIMER_MAX_US = 1_200_000_000  # a longer timer is not awaited, unless the watch is as patient
+GROWTH = 1.5  # a timer is unusual if it is this many times as long as a healthy cluster's
+STEP_US = 1_000_000  # looks come at random within it, to meet periodic timers at any phase
+LOOKS = 16  # in a long watch, a step is the time so far divided by this
 
 
 class TimerLengths(NamedTuple):
@@ -40,7 +36,7 @@ class Pace(NamedTuple):
     patience_us: float  # the least time without service for a stall
     usual: TimerLengths = TimerLengths()  # of a healthy cluster
     least_us: float = 0  # for any verdict
-    requests: int = CALM_REQUESTS
+    streak: int = STREAK
 
 
 class Watched(NamedTuple):
@@ -51,9 +47,8 @@ class Watched(NamedTuple):
     lasting: float  # the share of late requests from now on: 1 for a stall
     first_late_us: int
     last_late_us: int
-    length_us: int
     timers: TimerLengths
-    has_slow_timer: bool  # one that was too long to await
+    timer_us: float  # the longest unusual one at the end
 
     @property
     def serves(self) -> bool:
@@ -66,7 +61,7 @@ class Watched(NamedTuple):
 
 def watch(stage: OutageStage, pace: Pace, due_us: float = inf) -> Steps[Watched]:
     """Watch from the last failure or repair, but only until the next is due after `due_us`."""
-    timers, lasting, has_slow_timer = _Timers(stage), None, False
+    timers, lasting, timer_us = _Timers(stage), None, 0.0
     lengths = timers.look()
     while lasting is None and (elapsed_us := stage.env.now - stage.changed_us) < due_us:
         step_us = stage.fraction() * max(STEP_US, elapsed_us / LOOKS)
@@ -74,20 +69,19 @@ def watch(stage: OutageStage, pace: Pace, due_us: float = inf) -> Steps[Watched]
         lengths = timers.look()
         pairs = zip(lengths, pace.usual, strict=True)
         timer_us = max((found for found, usual in pairs if found > GROWTH * usual), default=0)
-        has_slow_timer = timer_us > max(TIMER_MAX_US, pace.patience_us)
-        lasting = _verdict(stage, pace, 0 if has_slow_timer else timer_us)
+        is_awaited = timer_us <= max(TIMER_MAX_US, pace.patience_us)
+        lasting = _verdict(stage, pace, timer_us if is_awaited else 0)
     late_us = [at_us - stage.changed_us for at_us, is_late in stage.deadlines if is_late]
-    times_us = min(late_us, default=0), max(late_us, default=0), stage.env.now - stage.changed_us
-    usual = lengths._replace(any_us=timers.longest_us)
-    counts = len(stage.deadlines), len(late_us)
-    return Watched(*counts, lasting or 0, *times_us, usual, has_slow_timer)
+    times_us = min(late_us, default=0), max(late_us, default=0)
+    longest = lengths._replace(any_us=timers.longest_us)
+    return Watched(len(stage.deadlines), len(late_us), lasting or 0, *times_us, longest, timer_us)
 
 
 def _verdict(stage: OutageStage, pace: Pace, timer_us: float) -> float | None:
     """Return the share of late requests from now on, or None if it is too early to tell."""
     deadlines, now_us = stage.deadlines, stage.env.now
     began_us = stage.changed_us + stage.deadline_us
-    if not deadlines or now_us < began_us + max(pace.least_us, SERVICE_TIMERS * timer_us):
+    if not deadlines or now_us < began_us + max(pace.least_us, SERVICE_FACTOR * timer_us):
         return None
     is_late = deadlines[-1][1]
     earlier = len(deadlines)  # the number of deadlines before those that agree with the last one
@@ -96,20 +90,20 @@ def _verdict(stage: OutageStage, pace: Pace, timer_us: float) -> float | None:
     streak = len(deadlines) - earlier
     streak_us = now_us - (deadlines[earlier - 1][0] if earlier else began_us)
     # Each sticky client may have to find the leader by itself.
-    least = max(min(pace.requests, CALM_REQUESTS), 2 * stage.cluster.scenario.clients)
+    least = max(min(pace.streak, STREAK), 2 * stage.cluster.scenario.clients)
     if is_late:
-        is_over = streak_us >= max(pace.patience_us, STALL_TIMERS * timer_us)
+        is_over = streak_us >= max(pace.patience_us, STALL_FACTOR * timer_us)
         return 1 if is_over and streak >= least else None
     # The more the late requests were spread out, the less a short streak proves.
     late = [place for place, (_, is_missed) in enumerate(deadlines) if is_missed]
     spread = (late[-1] - late[0] + 1) / len(late) if late else 1
-    if streak >= pace.requests * min(spread, SAMPLE_FACTOR) and streak_us >= CALM_US:
+    if streak >= pace.streak * min(spread, SAMPLE_STREAKS) and streak_us >= CALM_US:
         return 0
     # Unlike a failover, a partial stall makes requests late again and again.
     later = [is_missed for _, is_missed in deadlines[len(deadlines) // 2 :]]
     relapses = sum(not before and after for before, after in pairwise(later))
-    is_long = len(deadlines) >= SAMPLE_FACTOR * pace.requests
-    is_sampled = relapses >= (2 if is_long else RELAPSES * pace.requests)
+    is_long = len(deadlines) >= SAMPLE_STREAKS * pace.streak
+    is_sampled = relapses >= (2 if is_long else RELAPSES * pace.streak)
     return sum(later) / len(later) if is_sampled and now_us - began_us >= pace.patience_us else None
 
 
