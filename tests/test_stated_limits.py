@@ -57,6 +57,11 @@ def enforced_limits():
             highest("requests"),
         ],
         "sweep": constants("sweep.plan", "POINTS_MAX", "RUNS_MAX"),
+        "`random_failures`": [scaled("sim.delays", "DELAY_US_MAX", 365 * 86_400 * SECOND_US)],
+        "downtime per year": [
+            *constants("sweep.long_run.assumptions", "NODES_MAX", "RATE_MAX"),
+            *constants("sweep.long_run.listing", "EVENTS_MAX"),
+        ],
         "failure file": [
             *constants("support.file_formats", "BYTES_MAX"),
             *constants("search.failures.tokens", "_BYTES_MAX"),

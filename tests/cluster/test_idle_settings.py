@@ -417,6 +417,13 @@ def test_a_region_that_a_later_pattern_replaces():
     assert said_by(simulate, in_order) == []
 
 
+def test_regions_need_a_matrix_or_a_fault_that_names_one():
+    racks = Scenario(regions={"acceptor-0": "rack-1"}, requests=3)
+
+    assert len(said_by(simulate, racks)) == 1
+    assert said_by(simulate, racks.replace(faults=[{"at": "1ms", "fail": "rack-1"}])) == []
+
+
 def test_a_node_that_is_down_cannot_be_paused():
     crash = {"at": "10ms", "crash": "node-1", "duration": "10ms"}
     early, late = ({"at": at, "pause": "node-1", "duration": "30ms"} for at in ("15ms", "25ms"))

@@ -101,7 +101,7 @@ BAD: list[tuple[str, dict[str, object]]] = [
      {"latency_matrix": {"A": {"B": "1ms"}}, "regions": {"*": "A", "leader-0": "B"}}),
     ("regions, leader-0: expected", {"latency_matrix": {"A": {}}}),
     ("did you mean 'Rome'", {"latency_matrix": {"Rome": {}}, "regions": {"*": "Roma"}}),
-    ("none without latency_matrix", {"regions": {"*": "A"}}),
+    ("a pattern that matches some node", {"regions": {"proposer-*": "A"}}),
     # Faults, and what else befalls a cluster.
     ("a list of faults", {"faults": "1s"}),
     ("one of the faults fail, heal, crash", fault()),

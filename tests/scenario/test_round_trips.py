@@ -45,6 +45,17 @@ def test_a_link_takes_half_of_the_round_trip_from_its_source_to_its_target(tmp_p
     assert delay(scenario, "acceptor-1", "leader-0") == Constant(30_500)
 
 
+@pytest.mark.parametrize("cell", ["-1", "error", "9999999"])
+def test_a_bad_cell_matters_only_between_cities_with_nodes(tmp_path: Path, cell: str) -> None:
+    matrix = str(written(tmp_path, f"from,a,b,c\na,0,20,{cell}\nb,20,0,30\nc,{cell},30,0\n"))
+
+    scenario = Scenario(latency_matrix=matrix, regions={"*": "a", "acceptor-1": "b"})
+
+    assert delay(scenario, "leader-0", "acceptor-1") == Constant(10_000)
+    with pytest.raises(ScenarioError, match=f"line 2.*{cell}"):
+        Scenario(latency_matrix=matrix, regions={"*": "a", "acceptor-1": "c"})
+
+
 def test_nodes_of_one_city_are_a_stated_time_apart(tmp_path: Path) -> None:
     scenario = Scenario(latency_matrix=str(written(tmp_path)), regions=CITIES)
 

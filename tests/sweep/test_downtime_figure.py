@@ -92,7 +92,7 @@ def test_an_open_end_and_a_point_without_a_number_are_marked():
 
     axes = drawn(table)
 
-    assert lines_of(axes).keys() == {"total", "stalled"}
+    assert lines_of(axes).keys() == {"total"}  # the sources of an open interval are guesses
     assert marks_of(axes) == [("?", 5)]
     assert axes.get_title("left").startswith("↕")
 

@@ -397,3 +397,24 @@ def test_other_keys_are_not_averaged_silently():
     each = compare(table, "up", "size", 3, pool=False)
     assert each[["failed", "size", "estimate"]].to_numpy().tolist() == [[0, 5, 0], [2, 5, 1]]
     assert list(compare(table[table["failed"] == 2], "up", "size", 3)["estimate"]) == [1]
+
+
+@pytest.mark.parametrize(
+    ("column", "statistic"), [("throughput", "mean"), ("latency_us", "p50"), ("passed", "mean")]
+)
+def test_runs_with_the_same_seed_count_as_one(column: str, statistic: str) -> None:
+    random = default_rng(0)
+    point = pd.DataFrame({"seed": range(20), "throughput": random.normal(10, 2, 20)})
+    point["latency_us"] = [random.normal(mean, 1, 30) for mean in point["throughput"]]
+    point["passed"] = (point["throughput"] > 10).astype(float)
+    copies = pd.concat([point] * 4, ignore_index=True)
+
+    alone, same_seeds, other_seeds = (
+        summarize(table, column, [], statistic).iloc[0]
+        for table in (point, copies, copies.assign(seed=range(80)))
+    )
+
+    ends = ["estimate", "low", "high"]
+    assert list(same_seeds[ends]) == pytest.approx(list(alone[ends]), rel=0.005)
+    assert same_seeds["runs"] == len(copies)
+    assert other_seeds["high"] - other_seeds["low"] < 0.6 * (alone["high"] - alone["low"])

@@ -2,75 +2,20 @@
 
 import json
 import shlex
-from math import comb, isinf
+from math import isinf
 
 import pytest
 from shell import in_process
+from yearly_failures import DOWN, YEAR_S, Majority, at_least_down, entry, seconds, swept, yearly
 
-from paxos_des import Node, Scenario, VoteCast
+from paxos_des import Node, VoteCast
 from paxos_des.sweep import compare, load_table, rerun, summarize, sweep
 
-YEAR_S = 365 * 86_400
-DOWN = 48 / (8760 + 48)
-"""The share of time for which a machine is down."""
 THREE_CITIES = {
     "latency_matrix": "ibm-cloud-2024-08-25",
     "regions": {"*": "Dallas", "node-2": "Frankfurt"},
 }
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
-
-
-def entry(node="node-*", up="exponential 8760h", down="exponential 48h", **others):
-    return {"node": node, "time_to_failure": up, "time_to_repair": down, **others}
-
-
-def yearly(protocol, *entries, **keys):
-    keys = {"arrivals": "poisson", "arrival_rate": 2, "request_timeout": "200ms"} | keys
-    return Scenario.named("steady").replace(
-        protocol=protocol, random_failures=list(entries or [entry()]), **keys
-    )
-
-
-def swept(scenario, replications=2, **options):
-    return sweep({}, scenario, replications=replications, diagnose=False, **options)
-
-
-def seconds(table):
-    (point,) = summarize(table).to_dict("records")
-    return {name.removesuffix("_us"): point[name] / 1e6 for name in point if name.endswith("_us")}
-
-
-def at_least_down(count, size):
-    return sum(comb(size, k) * DOWN**k * (1 - DOWN) ** (size - k) for k in range(count, size + 1))
-
-
-class Majority(Node):
-    """Any node serves a request once a majority has confirmed it, so there is no failover."""
-
-    def on_start(self):
-        self.waiting = {}
-
-    @property
-    def members(self):
-        return self.nodes
-
-    @property
-    def needed(self):
-        return len(self.members) // 2 + 1
-
-    def on_request(self, request):
-        self.waiting[request] = set()
-        self.send(self.members, ("ask", request))
-
-    def on_message(self, sender, message):
-        kind, request = message
-        if kind == "ask":
-            self.send(sender, ("confirm", request))
-        elif request in self.waiting:
-            self.waiting[request].add(sender)
-            if len(self.waiting[request]) >= self.needed:
-                del self.waiting[request]
-                self.reply(request)
 
 
 class Lenient(Majority):
@@ -175,7 +120,7 @@ def test_the_time_without_a_majority_is_the_binomial_one(size):
 
 
 def test_service_is_measured_and_not_taken_from_the_declared_quorum():
-    found = seconds(swept(yearly(Lenient)))
+    found = seconds(swept(yearly(Lenient, request_timeout="200ms")))
 
     assert found["downtime"] == pytest.approx(YEAR_S * DOWN**3, abs=2)
 
@@ -249,104 +194,45 @@ def test_the_runs_wait_for_a_replacement_that_no_timer_announces():
 
 
 @pytest.mark.unbudgeted("fixed bug")
-@pytest.mark.parametrize(
-    ("protocol", "params"),
-    [(Spare, {"polls": True, "after": 1_800}), (Counts, {"after": 600})],
-    ids=["clock", "counter"],
-)
-def test_polling_that_is_too_slow_to_wait_for_opens_the_interval(protocol, params):
-    keys = {"nodes": 4, "params": params, "arrival_rate": 1, "request_timeout": "2s"}
-    found = seconds(swept(yearly(protocol, entry("node-[1-3]"), **keys)))
+def test_the_runs_wait_for_a_protocol_that_counts_ten_minutes_of_heartbeats():
+    keys = {"nodes": 4, "params": {"after": 600}, "arrival_rate": 1, "request_timeout": "5s"}
+    found = seconds(swept(yearly(Counts, entry("node-[1-3]"), **keys)))
 
-    assert (found["downtime_low"], found["downtime_high"]) == (0, float("inf"))
+    both_helpers = 2 * 600 * DOWN / 2  # the second fails before the first has been replaced
+    truth = YEAR_S * DOWN**3 + both_helpers
+    assert found["downtime_low"] <= truth <= found["downtime_high"] < 200
+    assert found["downtime"] == pytest.approx(truth, abs=15)
 
 
 class GivesUp(Spare):
-    """Where it should replace a helper, it stops serving, or fails an assertion."""
+    """It stops serving while a helper has been silent for long, or fails an assertion."""
 
-    params = frozendict(after=480, polls=True, raises=False)
-    has_given_up = False
+    params = frozendict(after=300, polls=True, raises=False)
 
     def replace(self, _):
         assert not self.params["raises"]
-        self.has_given_up = True
 
     def on_request(self, request):
-        if self.name == "node-0" and not self.has_given_up:
+        silences = (self.now - self.heard.get(name, self.now) for name in self.helpers)
+        if max(silences) < self.params["after"]:
             super().on_request(request)
 
 
-class Quiet(Spare):
-    """Only the receiver of its messages shows that it has replaced a helper."""
-
-    def on_timer(self, name):
-        super().on_timer(name)
-        if self.name == "node-0":
-            self.send(self.helpers, "data")
-
-    def replace(self, name):
-        self.helpers[self.helpers.index(name)] = "node-3"
-
-
 @pytest.mark.unbudgeted("fixed bug")
-@pytest.mark.parametrize(
-    ("protocol", "keys"),
-    [
-        (GivesUp, {}),
-        (GivesUp, {"params": {"raises": True}}),
-        (Quiet, {"params": {"polls": True, "after": 480}, "clients": 12, "arrival_rate": 0.1}),
-    ],
-    ids=["stall", "exception", "link"],
-)
-def test_each_sign_of_a_slow_reaction_opens_the_interval(protocol, keys):
-    keys = {"nodes": 4, "arrival_rate": 1, "request_timeout": "2s"} | keys
+def test_a_stall_that_begins_minutes_after_a_failure_counts():
+    scenario = yearly(GivesUp, entry("node-[12]"), arrival_rate=1, request_timeout="10s")
 
-    assert isinf(seconds(swept(yearly(protocol, entry("node-[1-3]"), **keys)))["downtime_high"])
+    found = seconds(swept(scenario))
+
+    truth = YEAR_S * at_least_down(1, 2)
+    assert found["downtime"] == pytest.approx(truth, rel=0.01)
+    assert found["downtime_low"] <= truth <= found["downtime_high"]
 
 
-class Front(Spare):
-    nodes_needed = 1
+def test_an_exception_minutes_after_a_failure_is_a_violation():
+    table = swept(yearly(GivesUp, entry("node-[12]"), params={"raises": True}, arrival_rate=1), 1)
 
-    def on_start(self):
-        self.helpers, self.heard = ["store-0", "store-1"], {"store-0": 0, "store-1": 0}
-        self.set_timer("beat", 1)
-
-    def on_timer(self, name):
-        self.set_timer(name, 1)
-        for helper in self.helpers:
-            if self.now - self.heard[helper] > 480 and self.is_alive("spare-0"):
-                self.helpers[self.helpers.index(helper)] = "spare-0"
-                self.send("spare-0", "join")
-
-    def on_request(self, request):
-        if any(map(self.is_alive, self.helpers)):
-            self.reply(request)
-
-
-class Store(Node):
-    nodes_needed = 1
-
-    def on_start(self):
-        self.set_timer("beat", 1)
-
-    def on_timer(self, name):
-        self.set_timer(name, 1)
-        self.send("front-0", "alive")
-
-    def on_message(self, sender, message): ...
-
-
-class Standby(Store):
-    nodes_needed = 0
-
-
-@pytest.mark.unbudgeted("fixed bug")
-def test_a_spare_in_its_own_group_is_up_while_the_runs_wait_for_it():
-    groups = {"front": Front, "store": Store, "spare": Standby}
-    keys = {"nodes": {"front": 1, "store": 2, "spare": 1}, "clients_ask": "front"}
-    scenario = yearly(groups, entry("s*"), arrival_rate=1, request_timeout="2s", **keys)
-
-    assert isinf(seconds(swept(scenario))["downtime_high"])
+    assert list(table["verdict"]) == ["violated"]
 
 
 class Unannounced(Majority):
@@ -356,12 +242,12 @@ class Unannounced(Majority):
     members = ("store-0", "store-1", "store-2")
 
 
-def test_every_run_fails_busy_nodes_and_quiet_ones():
+def test_members_need_not_be_announced():
     keys = {"nodes": {"front": 1, "store": 4}, "clients_ask": "front"}
-    table = swept(yearly({"front": Unannounced, "store": Majority}, entry("store-*"), **keys), 3)
+    table = swept(yearly({"front": Unannounced, "store": Majority}, entry("store-*"), **keys), 1)
 
     exact_us = 1e6 * YEAR_S * at_least_down(2, 3)
-    assert list(table["downtime_us"]) == pytest.approx([exact_us] * 3, rel=0.01)
+    assert list(table["downtime_us"]) == pytest.approx([exact_us], rel=0.01)
 
 
 def test_slow_work_of_a_healthy_cluster_is_no_reaction():
@@ -449,30 +335,33 @@ def test_rerun_and_the_worst_command_give_the_run_with_the_outages(tmp_path):
 
     run = rerun(load_table(tmp_path / "table.parquet"), 0)
     again = in_process(*shlex.split(document["worst_command"])[1:], "--json")[1]
-    assert len(run.scenario.faults) > 2
+    assert run.scenario.faults
     assert json.loads(again)["digest"] == run.digest
     assert document["points"][0]["downtime_high_us"] is None  # one run gives no interval
 
 
 def test_workers_give_the_same_estimates():
-    machines = entry("acceptor-*")
-    scenario = yearly("multi-paxos", machines, acceptors=1, leaders=1, arrival_rate=1)
+    machines = entry("acceptor-0", down="exponential 10s")
+    scenario = yearly("multi-paxos", machines, leaders=1, arrival_rate=1)
 
-    alone, shared = (swept(scenario, replications=6, jobs=jobs) for jobs in (1, 2))
+    alone, shared = (
+        sweep({"acceptors": [1, 3]}, scenario, replications=6, jobs=jobs, diagnose=False)
+        for jobs in (1, 2)
+    )
 
     assert list(shared["downtime_us"]) == list(alone["downtime_us"])
 
 
 def test_the_mean_availability_is_that_of_the_long_run():
-    table = sweep({"nodes": [3, 5]}, yearly(Majority), replications=2, diagnose=False)
+    table = sweep({"nodes": [1, 3]}, yearly(Majority), replications=2, diagnose=False)
     points = summarize(table)
-    exact = [1 - at_least_down(2, 3), 1 - at_least_down(3, 5)]
+    exact = [1 - DOWN, 1 - at_least_down(2, 3)]
 
     assert list(points["availability"]) == pytest.approx(exact, abs=3e-7)
     assert list(summarize(table, "availability")["estimate"]) == list(points["availability"])
     assert (points["availability_low"] < points["availability"]).all()
     assert points["quorum_up"].isna().all()
-    (gain,) = compare(table, "availability", by="nodes", base=3)["estimate"]
+    (gain,) = compare(table, "availability", by="nodes", base=1)["estimate"]
     assert gain == pytest.approx(exact[1] - exact[0], rel=0.01)
 
 

@@ -110,7 +110,7 @@ class Findings:
         return min(causes, key=int.bit_count)
 
     def _describe(self, situation: Situation, involved: int) -> str:
-        chain, (units, _, state) = self._chain, situation
+        chain, (units, *_, state) = self._chain, situation
         places = (place for place in chain.places_of(involved) if units >> place & 1)
         down = list(dict.fromkeys(chain.units[place].name for place in places))
         text = f"{join_names(down) if down else 'no node'} down"

@@ -93,20 +93,56 @@ def at_us_of(decision: Choice) -> int:
     return int(msgspec.json.decode(str(decision.answer))["at"].removesuffix("us"))
 
 
-def test_the_last_rule_that_fits_counts() -> None:
-    rules = [
-        ACCEPTORS,
-        {"node": "acceptor-0", "time_to_failure": "10ms", "time_to_repair": "5ms", "fault": "fail"},
-    ]
-    run = simulate(SCENARIO.replace(random_failures=rules, horizon="100ms"), seed=0)
+def test_a_node_is_down_while_any_of_its_causes_is() -> None:
+    breaks = {"node": "acceptor-*", "time_to_failure": "30ms", "time_to_repair": "30ms"}
+    reboots = {"node": "acceptor-0", "time_to_failure": "20ms", "time_to_repair": "5ms"}
+    scenario = SCENARIO.replace(random_failures=[breaks, reboots], horizon="80ms")
 
-    fallen = [one for one in befell(run, "fail", "heal", "crash") if one[2] == "acceptor-0"]
+    run = simulate(scenario, seed=0)
 
-    assert fallen[:3] == [
-        (10_000, "fail", "acceptor-0"), (15_000, "heal", "acceptor-0"),
-        (25_000, "fail", "acceptor-0"),
-    ]  # fmt: skip
-    assert {event for _, event, _ in fallen} == {"fail", "heal"}
+    times_us = [at_us for at_us, _, node in befell(run, "crash", "restart") if node == "acceptor-0"]
+    assert times_us == [20_000, 25_000, 30_000, 60_000, 70_000, 75_000]
+    assert simulate(scenario, schedule=run.schedule).digest == run.digest
+
+
+def test_equal_entries_fail_a_node_at_different_times() -> None:
+    once, twice = (
+        {json.loads(one.answer)["at"] for one in ends_of(simulate(scenario, seed=0))}
+        for scenario in (SCENARIO, SCENARIO.replace(random_failures=[ACCEPTORS] * 2))
+    )
+
+    assert once < twice
+    assert len(twice) > 1.5 * len(once)
+
+
+@pytest.mark.parametrize("time", ["exponential 8760000h", "8760000h", "lognormal 48h 1.5"])
+def test_a_life_may_be_longer_than_any_other_delay(time: str) -> None:
+    for key in ("time_to_failure", "time_to_repair"):
+        scenario = SCENARIO.replace(random_failures=[ACCEPTORS | {key: time}], horizon="1s")
+        run = simulate(scenario, seed=0)
+
+        assert bool(ends_of(run)) == (key == "time_to_repair")
+        assert Scenario.from_dict(scenario.to_dict()) == scenario
+        assert simulate(scenario, schedule=run.schedule).digest == run.digest
+    for key in ("delay", "fsync", "heartbeat_timeout"):
+        with pytest.raises(ScenarioError):
+            SCENARIO.replace(**{key: time})
+
+
+def test_a_life_of_over_a_thousand_years_is_refused() -> None:
+    with pytest.raises(ScenarioError):
+        SCENARIO.replace(random_failures=[ACCEPTORS | {"time_to_failure": "exponential 8760001h"}])
+
+
+def test_a_zone_fails_as_one_without_a_latency_matrix() -> None:
+    outage = {"node": "zone-a", "time_to_failure": "30ms", "time_to_repair": "1s"}
+    plain = SCENARIO.replace(random_failures=[], horizon="80ms")
+    zones = plain.replace(regions={"acceptor-[01]": "zone-a"}, random_failures=[outage])
+
+    crashes = befell(simulate(zones, seed=0), "crash")
+
+    assert crashes == [(30_000, "crash", "acceptor-0"), (30_000, "crash", "acceptor-1")]
+    assert zones.link_model("leader-0", "acceptor-0") == plain.link_model("leader-0", "acceptor-0")
 
 
 def test_no_life_ends_after_until_and_all_come_back() -> None:
