@@ -272,10 +272,15 @@ def test_an_open_interval_is_printed_without_an_estimate(command, snapshot):
 def test_a_violation_in_an_outage_gets_no_false_warning_and_no_advice_that_hides_it(
     command, snapshot
 ):
-    body = "    def on_restart(self):\n        raise ValueError('lost state')"
+    """The bug needs a request after the restart, so the script of one seed may spare another."""
+    body = (
+        "    def on_restart(self):\n        self.waiting = None\n"
+        "    def on_message(self, sender, message):\n"
+        "        assert self.waiting is not None\n        super().on_message(sender, message)"
+    )
 
-    code, printed, *_ = command(body, "--json")
+    code, printed, errors = command(body, "--json")
 
     document = json.loads(printed)
     assert code == 1
-    assert [document["violation"], *document["warnings"]] == snapshot
+    assert [document["violation"], *document["warnings"], errors] == snapshot

@@ -75,7 +75,7 @@ def try_state(
     yield from _move_lead(stage, wanted & may_lead, step._replace(least_us=0))
     if wanted and stage.leader not in wanted:
         may_lead -= wanted
-        may_lead |= {stage.leader} & {*stage.candidates}
+        may_lead.update(node for node in stage.candidates if node == stage.leader)
         state = state._replace(has_lost_leader=bool(_of_leader(stage) & state.failed))
     steps, down = [state.stale] if state.stale else [], 0
     if is_slow or pace.least_us:
