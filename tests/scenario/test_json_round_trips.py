@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from paxos_des import Scenario
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.latency_matrix import latency_matrix
 
@@ -111,10 +112,17 @@ def test_one_way_times_are_not_halved(read, document):
         ({"monday": NESTED, "tuesday": NESTED}, "one column with times.*monday"),
         ([{"from": "A", "to": "B", "count": 3}], "one column with times.*count"),
         ({"unit": "minutes", **NESTED}, "unit: expected one of"),
-        ({"A": {"B": -1}, "B": {"A": 2}}, "from 'A' to 'B': expected a time in ms"),
-        ({"A": {"B": True}, "B": {"A": 2}}, "from 'A' to 'B': expected a time in ms"),
     ],
 )
 def test_a_file_that_is_broken_or_ambiguous_is_refused(read, document, says):
     with pytest.raises(ScenarioError, match=says):
         read(document)
+
+
+@pytest.mark.parametrize("cell", [-1, True])
+def test_a_bad_time_is_refused_between_cities_with_nodes(tmp_path, cell):
+    path = tmp_path / "times.json"
+    path.write_text(json.dumps({"A": {"B": cell}, "B": {"A": 2}}))
+
+    with pytest.raises(ScenarioError, match="from 'A' to 'B': expected a time in ms"):
+        Scenario(latency_matrix=str(path), regions={"*": "A", "leader-0": "B"})

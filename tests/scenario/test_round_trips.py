@@ -223,9 +223,10 @@ BAD_FILES: list[tuple[str, bytes]] = [
 
 
 def test_refuses_a_file_that_holds_no_matrix(tmp_path: Path) -> None:
+    regions = {"*": "A", "leader-0": "B"}
     for says, content in BAD_FILES:
         with pytest.raises(ScenarioError) as refused:
-            Scenario(latency_matrix=str(written(tmp_path, content)), regions={"*": "A"})
+            Scenario(latency_matrix=str(written(tmp_path, content)), regions=regions)
 
         assert says in str(refused.value)
         assert_one_sentence(refused.value)

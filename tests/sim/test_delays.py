@@ -191,7 +191,7 @@ def forget_tables() -> None:
 
 def refusals() -> list[tuple[str, type[Delay], dict[str, object]]]:
     nan = float("nan")
-    most = 10 * 365 * 86_400 * 1_000_000 + 1
+    most = 1_000 * 365 * 86_400 * 1_000_000 + 1
     return [
         ("delay", Constant, {"delay_us": -1}),
         ("delay", Constant, {"delay_us": True}),

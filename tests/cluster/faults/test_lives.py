@@ -122,7 +122,7 @@ def test_a_life_may_be_longer_than_any_other_delay(time: str) -> None:
         run = simulate(scenario, seed=0)
 
         assert bool(ends_of(run)) == (key == "time_to_repair")
-        assert Scenario.from_dict(scenario.to_dict()) == scenario
+        assert Scenario.from_dict(scenario.to_dict(), where="") == scenario
         assert simulate(scenario, schedule=run.schedule).digest == run.digest
     for key in ("delay", "fsync", "heartbeat_timeout"):
         with pytest.raises(ScenarioError):
