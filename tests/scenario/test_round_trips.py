@@ -211,7 +211,7 @@ BAD_FILES: list[tuple[str, bytes]] = [
     ("names of the cities in the first row", b"0,20\n20,0\n"),
     ("may separate thousands", b"from;A;B\nA;;1,200\nB;900;\n"),
     ("may separate thousands", b"from;A;B\nA;;1.200\nB;900,5;\n"),
-    ("an earlier line has another", b"A,A,1\nA,A,2\n"),
+    ("an earlier line has another", b"A,B,1\nA,B,2\n"),
     ("one column with times", b"from,to,count\nA,B,3\n"),
     ("line 2, from 'A' to 'B': expected", b"from,A,B\nA,,-1\nB,1,\n"),
     ("expected up to 2,000,000 ms", b"from,A,B\nA,,2000000.1\nB,1,\n"),

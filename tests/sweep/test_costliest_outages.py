@@ -160,6 +160,7 @@ def test_a_candidate_leads_for_as_long_as_it_stays_up(flaky):
 
     lasting_s = found["no_quorum"] + found["stalled"]
     assert lasting_s == pytest.approx(markov_downtime_s(hours, step, 0), rel=0.03)
+    assert 5 < found["failovers"] < 20  # two a year, which take about five seconds each
 
 
 @pytest.mark.unbudgeted("fixed bug")
