@@ -13,8 +13,8 @@ from paxos_des.sweep.long_run.stage import OutageStage, Steps
 
 CALM_US = 3_000_000  # service takes at least this long without a late request
 STREAK = 10  # and usually this many requests in a row
-RELAPSES = 0.4  # a partial stall is measured until its bursts of late requests are this share
-SAMPLE_STREAKS = 12  # of a streak, or for this many streaks
+RELAPSES = 0.4  # bursts of late requests, per request of a streak, that measure a partial stall
+SAMPLE_STREAKS = 12  # a rare one is measured with this many streaks' worth of requests
 STALL_FACTOR = 3  # times the longest timer, which may only start the first of two elections
 SERVICE_FACTOR = 1.5  # likewise for service, so that the timer's effect can show
 TIMER_MAX_US = 1_200_000_000  # a longer timer is not awaited, unless the watch is as patient
