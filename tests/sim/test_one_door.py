@@ -93,7 +93,7 @@ def test_every_kind_of_choice_has_a_sentence() -> None:
                 "(the 2nd time) take 30 ms"
             ),
         ),
-        (Choice(back_off, 7), "let leader-0's timer back-off of slot 3 fire after 7 µs"),
+        (Choice(back_off, 7), "let leader-0's timer 'back-off' of slot 3 fire after 7 µs"),
     ):
         assert describe(decision) == sentence
 
