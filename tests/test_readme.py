@@ -51,7 +51,7 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
     done.assert_outcomes(failed=1)
     assert "paxos-des replay" in done.stdout.str()
     shown = done.stdout.str().partition("= FAILURES =")[2].partition("= short test summary")[0]
-    assert shown.count("\n") <= 75
+    assert shown.count("\n") <= 90  # with the 15 steps of a summary
 
 
 @pytest.mark.snapshot

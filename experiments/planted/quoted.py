@@ -2,6 +2,7 @@
 
 python -m experiments.planted.quoted
 python -m experiments.planted.quoted held-out
+python -m experiments.planted.quoted held-out --causes 25
 python -m experiments.planted.quoted --search raft.on_message.12
 
 The bugs are edits of a correct protocol: those of the detection benchmark, of the starter, and
@@ -22,7 +23,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from experiments.arguments import parser_of, run_until_interrupted
+from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.bench.starter_bugs import BUGS as STARTER_BUGS
 from experiments.detection.bugs import BUGS, Bug
 from experiments.detection.proofs import Proof, proof_of
@@ -148,8 +149,8 @@ def cites(summary: str, places: set[str]) -> bool:
     return not places.isdisjoint(re.findall(r"\w+\.py:\d+", summary))
 
 
-def score_of(case: Case) -> Score:
-    summary = case.run.explain()
+def score_of(case: Case, causes: int | None = None) -> Score:
+    summary = case.run.explain(causes=causes)
     shown = {int(number) for number in re.findall(r"(?m)^#(\d+) ", summary)}
     return Score(
         is_quoted=cites(summary, case.faulty_places()),
@@ -172,6 +173,7 @@ def add_proof(name: str) -> bool:
 def main(arguments: list[str] | None = None) -> int:
     parser = parser_of(__doc__)
     parser.add_argument("part", nargs="?", choices=("tuning", "held-out"), default="tuning")
+    parser.add_argument("--causes", type=positive, metavar="N", help="the steps of each summary")
     parser.add_argument("--search", metavar="BUG", help="only add a proof of this bug")
     asked = parser.parse_args(arguments)
     scores = []
@@ -180,7 +182,7 @@ def main(arguments: list[str] | None = None) -> int:
             return 0 if add_proof(asked.search) else 1
         for name, proof in proofs_by_name().items():
             if is_held_out(name) == (asked.part == "held-out"):
-                scores.append(score_of(case_of(name, proof)))
+                scores.append(score_of(case_of(name, proof), asked.causes))
                 if asked.part == "tuning" and not scores[-1].is_quoted:
                     sys.stdout.write(f"- {name}: not quoted\n")
                 if asked.part == "tuning" and not scores[-1].has_guilty_step:

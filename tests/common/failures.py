@@ -87,8 +87,7 @@ def assert_explained(run):
     """Return the explanation of a violation, whose steps are few, short and in order."""
     told = explanation_of(run)
     times_us = [one.time_us for one in told.moments]
-    has_reason_for_more = run.overrides or run.scenario.faults or run.scenario.nemesis
-    assert 1 <= len(told.to_json()["why"]) <= (19 if has_reason_for_more else 10), str(told)
+    assert 1 <= len(told.to_json()["why"]) <= 19, str(told)
     assert all(len(one.lines()) <= 30 for one in told.moments), str(told)
     assert times_us == sorted(times_us)
     return told

@@ -239,7 +239,7 @@ class Reader:
             ]
             for request in asking:
                 assert request.node == step.node, step
-                assert any(it.startswith("sends ") for it in request.effects), step
+                assert self.own(request, "send"), step
                 earlier = [sent for sent in earlier if sent["time_us"] >= request.at_us]
                 self.checked["response"] += 1
             if "duplicated" in remark:

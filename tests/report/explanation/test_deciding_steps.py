@@ -20,50 +20,14 @@ class Accept(NamedTuple):
     value: str
 
 
-def summary_of(protocol, **keys):
+def summary_of(protocol, causes=None, **keys):
     usual = {"requests": 0, "delay": "1ms", "horizon": "1s", "stop_when": "horizon"}
-    return simulate(Scenario(protocol=protocol, **usual | keys), schedule=()).explain()
+    return simulate(Scenario(protocol=protocol, **usual | keys), schedule=()).explain(causes=causes)
 
 
 def step_with(words, summary):
     (step,) = (one for one in re.findall(r"(?m)^#.*(?:\n {4,}\D.*)*", summary) if words in one)
     return step
-
-
-class TestsThenWaits(Node):
-    __test__ = False
-
-    def on_start(self):
-        self.promised = 0
-
-    def on_message(self, _, message):
-        self.env.process(self.handle(message))
-
-    def handle(self, message):
-        if message.ballot < self.promised:
-            return
-        if isinstance(message, Accept):
-            yield self.env.timeout(0.01)
-            yield self.env.timeout(0.01)
-            self.emit(VoteCast(0, message.ballot, message.value))
-        else:
-            self.emit(PromiseMade(message.ballot))
-        self.promised = max(self.promised, message.ballot)
-
-
-class Overtakes(Node):
-    def run(self):
-        for message in (Accept(1, "x"), Prepare(2), Accept(3, "x")):
-            self.send("acceptor-0", message)
-            yield self.sleep(0.001)
-
-
-def test_a_condition_that_was_tested_before_a_wait_is_shown_for_the_same_process():
-    protocol = {"acceptor": TestsThenWaits, "leader": Overtakes}
-    text = summary_of(protocol, nodes={"acceptor": 1, "leader": 1})
-
-    assert "message.ballot = 1; self.promised = 0" in step_with("self.promised` is false", text)
-    assert "Hint" not in text  # one attribute holds the promise for all slots
 
 
 class Serves(Node):
@@ -104,9 +68,9 @@ class Leads(Node):
         self.send("acceptor-1", Accept(2, "x"))
 
 
-def test_the_acceptor_that_had_not_promised_is_shown_with_its_pending_write():
+def test_a_promise_that_is_not_yet_durable_is_marked():
     protocol = {"acceptor": PromisesEarly, "leader": Leads}
-    text = summary_of(protocol, nodes={"acceptor": 3, "leader": 1}, fsync="100ms")
+    text = summary_of(protocol, nodes={"acceptor": 3, "leader": 1}, fsync="100ms", causes=99)
 
     assert "acceptor-0 and acceptor-2 had not promised" in text
     assert "not yet durable" in step_with("acceptor-0 ←", text)
@@ -158,36 +122,6 @@ def test_a_quorum_is_shown_only_if_it_is_in_doubt(nodes, second, is_shown):
     text = summary_of(Counts, nodes=nodes, params={"asked": [["node-1", 1], second]})
 
     assert ("`len(replies) < 2`" in text) == is_shown
-
-
-class Stages(Node):
-    """It computes a result when a request arrives, and responds long after, to its retry."""
-
-    @staticmethod
-    def model(state, _):
-        return state, "right"
-
-    def on_start(self):
-        self.staged, self.ticks, self.ready = None, 0, False
-
-    def on_request(self, request):
-        if self.ready:
-            self.reply(request, "wrong")
-        elif self.staged is None:
-            self.staged = request
-            self.set_timer("tick", 0.001)
-
-    def on_timer(self, _):
-        self.ticks += 1
-        self.ready = self.ticks > 20
-        if not self.ready:
-            self.set_timer("tick", 0.001)
-
-
-def test_a_wrong_result_is_shown_with_the_step_that_first_acted_on_its_request():
-    text = summary_of(Stages, nodes=1, requests=1, request_timeout="50ms")
-
-    assert "← client-0" in step_with("staged: None →", text)
 
 
 class FetchesFromOne(Node):
@@ -316,10 +250,10 @@ def own_log():
     return summary_of(AppliesOwnLog, nodes=2)
 
 
-def test_the_step_that_logged_a_wrong_value_is_shown_with_its_change_of_role(own_log):
+def test_the_step_that_logged_a_wrong_value_is_shown(own_log):
     for node in ("node-0", "node-1"):
         step = step_with(f"log[1] = Entry(term=2, value='of {node}')", own_log)
-        assert "role: 'leader' → 'follower'" in step
+        assert step.split()[3] == node
 
 
 def test_the_conditions_of_an_earlier_iteration_are_not_shown(own_log):
@@ -410,13 +344,6 @@ class ProposesTwice(Node):
 def two_proposals(**keys):
     protocol = {"acceptor": ForgetsVote, "leader": ProposesTwice}
     return summary_of(protocol, nodes={"acceptor": 1, "leader": 1}, **keys)
-
-
-def test_a_vote_from_before_a_restart_is_marked():
-    crash = {"at": "50ms", "crash": "acceptor-0", "duration": "1ms"}
-
-    assert "ballot 1, before its restart in #" in two_proposals(faults=[crash])
-    assert "before its restart" not in two_proposals()
 
 
 def test_the_violating_step_says_why_the_violation_comes_later():

@@ -1,6 +1,7 @@
 """A counterexample lists effects as data, and attributes each to the right step."""
 
 import re
+from dataclasses import dataclass, replace
 from itertools import product
 from typing import NamedTuple
 
@@ -61,14 +62,14 @@ class TakesFirstOffer(Node):
         self.learned(0, "other")
 
 
-def test_a_message_held_in_a_local_variable_is_named_even_without_its_step(monkeypatch):
+def test_a_message_held_in_a_local_variable_is_named_even_without_its_step():
     run = run_of(TakesFirstOffer, nodes=1)
     assert "run's offers[0] = Offer(value='first')" in run.explain()
     assert run.explain().count("` is ") == 1
 
-    for limit in ("STEPS_MAX", "RANKED_MIN"):
-        monkeypatch.setattr(f"paxos_des.report.explanation.findings.{limit}", 1)
-    assert re.search(r"offers = \[Offer\(value='first'.*changed in #\d by the Offer", run.explain())
+    assert re.search(
+        r"offers = \[Offer\(value='first'.*changed in #\d by the Offer", run.explain(causes=1)
+    )
 
 
 class Ticks(Node):
@@ -151,3 +152,42 @@ class ChangesMany(Node):
 
 def test_an_attribute_whose_changes_are_shown_in_part_is_not_listed_as_another():
     assert re.search(r"also changes .*more of table", run_of(ChangesMany, nodes=1).explain())
+
+
+@dataclass(frozen=True)
+class Content:
+    data: str
+    version: int
+    owner: str = "unchanged owner"
+
+
+@dataclass(frozen=True)
+class Vote:
+    ballot: tuple
+    content: Content
+
+
+@dataclass(frozen=True)
+class Register:
+    promised: tuple
+    accepted: Vote
+
+
+class ReplacesRegister(Node):
+    def run(self):
+        old = Register((1, "a"), Vote((0, "unchanged ballot"), Content("x", 1)))
+        self.registers = {"k": old}
+        yield self.sleep(0.01)
+        accepted = replace(old.accepted, content=Content("y", 1))
+        self.registers["k"] = Register((2, "a"), accepted)
+        raise RuntimeError
+
+
+def test_of_a_nested_value_only_the_fields_that_change_are_shown():
+    run = run_of(ReplacesRegister, nodes=1)
+
+    for text in (run.explain(causes=1), run.explain(node="node-0").partition("\n#3")[2]):
+        assert re.findall(r"registers\['k'\](\S*): (.*?) → ", text) == [
+            (".promised", "(1, 'a')"), (".accepted.content.data", "'x'"),
+        ]  # fmt: skip
+        assert "unchanged" not in text

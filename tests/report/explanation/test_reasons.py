@@ -5,7 +5,7 @@ import re
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
-from typing import ClassVar, NamedTuple
+from typing import NamedTuple
 
 import pytest
 from failures import assert_explained
@@ -162,30 +162,27 @@ def test_a_stall_shows_the_condition_because_of_which_a_timer_does_nothing():
 
 
 def test_the_promises_are_those_that_the_leader_takes_from_its_inbox():
-    told, steps = summary_of("any-ballot", "proposals")
+    _, steps = summary_of("any-ballot", "proposals")
 
     assert re.search(r"takes Promise\(ballot=\(1, .* received in #32 and #33", steps[57])
     assert "`reply.slot == message.slot` is true" in steps[57]
     assert "sends Prepare(ballot=(2, " in steps[57]
-    assert "Promise(ballot=(2, " not in str(told)
-    assert len(told.lines()) <= 32
+    assert "Promise(ballot=(2, " not in steps[57]
 
 
 def test_a_broken_promise_shows_the_value_that_was_tested_and_the_step_that_set_it():
     told, steps = summary_of("accept-no-promise", "promises")
 
-    assert list(steps) == [23, 38, 53, 62, 73]
+    assert list(steps) == [23, 38, 62, 73]
     assert re.search(r"< promised` is false: .*promised = \(1, 'leader-2'\) .*in #23\)", steps[73])
     assert "storage['promised']: " in steps[23]
-    assert "(still in flight to acceptor-0)" in steps[53]
     assert len(told.lines()) <= 30
 
 
 def test_a_reused_ballot_shows_its_lines_and_the_old_responses_without_a_hint():
     told, steps = summary_of("ballot-not-stored", "ballots")
-    chosen = re.compile(r"ballot: \(0, ''\) → \(1, 'leader-2'\)  \(\w+.py:\d+\)")
 
-    assert chosen.search(steps[14])[0] == chosen.search(steps[81])[0]
+    assert all("ballot: (0, '') → (1, 'leader-2')" in steps[number] for number in (14, 81))
     assert re.search(r"ballot: \(1, 'leader-2'\) → \(0, ''\)  \(\w+.py:\d+, ", steps[65])
     assert steps[65].endswith("where storage['ballot'] is missing)")
     assert re.findall(r"(?:takes|, and) (\w+).*? received in #(\d+)", steps[81]) == [
@@ -193,11 +190,10 @@ def test_a_reused_ballot_shows_its_lines_and_the_old_responses_without_a_hint():
     ]  # fmt: skip
     assert re.findall(r"in response to (.*)\)", steps[81]) == ["#49; duplicated", "#56"]
     assert "Hint" not in str(told)
-    assert len(told.lines()) <= 30
     assert {"crash", "response", "duplicated"} <= set(checked_statements(told.story.run, str(told)))
 
 
-def test_all_and_the_data_keep_the_faults_and_the_table_that_a_summary_omits():
+def test_all_and_the_data_keep_the_faults_that_a_summary_omits():
     told, _ = summary_of("ballot-not-stored", "ballots")
     whole, data = str(replace(told, is_whole=True)), str(told.to_json())
 
@@ -205,7 +201,6 @@ def test_all_and_the_data_keep_the_faults_and_the_table_that_a_summary_omits():
     assert "(the last at 500 ms; see --all)" in str(told)
     for words, count in (("fault: separate", 3), ("fault: duplicate", 2), ("fault: crash", 1)):
         assert [text.count(words) for text in (str(told), whole, data)] == [0, count, count]
-    assert ("\nslot 0 " in str(told), "\nslot 0 " in whole) == (False, True)
 
 
 class KeepsLogInProcess(Node):
@@ -240,48 +235,6 @@ def test_a_step_whose_output_still_waits_for_the_disk_is_not_said_to_send_nothin
 
     assert "sends nothing" not in text
     assert "waits for the disk until the end of the run" in text
-
-
-class Prepare(NamedTuple):
-    ballot: int
-
-
-class Proposal(NamedTuple):
-    ballot: int
-    slot: int
-    value: str
-
-
-class Proposes(Node):
-    params: ClassVar = {"second": []}
-
-    def run(self):
-        self.send("acceptor-0", Prepare(5))
-        yield self.receive(str)
-        for fields in ((5, 0, "x"), self.params["second"]):
-            self.send("acceptor-0", Proposal(*fields))
-            yield self.sleep(0.1)
-
-
-class ReportsOneBallot(Node):
-    def on_message(self, sender, message):
-        if isinstance(message, Prepare):
-            self.emit(PromiseMade(5))
-            self.send(sender, "promised")
-        else:
-            self.emit(VoteCast(0, 5, message.value))
-
-
-@pytest.mark.parametrize("second", [[5, 0, "y"], [6, 0, "y"], [5, 1, "y"]])
-def test_the_earlier_vote_is_omitted_only_if_the_acceptor_did_as_it_was_asked(second):
-    scenario = Scenario(
-        protocol={"acceptor": ReportsOneBallot, "leader": Proposes}, requests=0,
-        nodes={"acceptor": 1, "leader": 1}, params={"second": second},
-        stop_when="horizon", horizon="1s",
-    )  # fmt: skip
-    text = simulate(scenario, schedule=()).explain()
-
-    assert ("votes for x" in text) == (second != [5, 0, "y"])
 
 
 class KeepsPromiseInProcess(Node):

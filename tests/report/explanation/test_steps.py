@@ -39,7 +39,6 @@ def saved(name):
         ("ForgottenVote", 154_150, "node-1", "voted_for: "),
         ("OldTermCommitted", 1_289_310, "node-0", "learns <client-"),
         ("StaleTruncation", 627_012, "node-1", "del self.log[start:]"),
-        ("LastRequestOnly", 1_234_655, "node-0", "del self.results[client, number]"),
         ("LocalRead", 1_848_517, "node-1", "self.reply(request, self.state)"),
     ],
 )
@@ -51,6 +50,13 @@ def test_the_step_is_shown_in_which_the_correct_code_avoids_the_violation(
     numbers = [one["step"] for one in steps if (one["time_us"], one["node"]) == (time_us, node)]
 
     assert shown in "".join(map(run.explain, numbers))
+
+
+def test_more_causes_include_a_faulty_step_that_runs_the_same_lines_as_the_last_one():
+    run = saved("LastRequestOnly").replay()
+
+    assert "\n#159 " in run.explain(causes=25)
+    assert "del self.results[client, number]" in run.explain(159)
 
 
 @pytest.mark.parametrize("name", ["StaleTruncation", "AckCommitsAll", "retries-in-a-new-slot"])
@@ -116,12 +122,13 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     assert in_process("show", str(file))[1] == shown["text"]
     assert shown["text"].startswith(text)
     assert shown["text"].partition("\nreplay ")[0] in found
-    assert re.search(r"\n\n(inspect .*\n){2}replay .*\nreport .*\n$", shown["text"])
+    assert re.search(r"\n\n(inspect .*\n){2}more .*\nreplay .*\nreport .*\n$", shown["text"])
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
     assert re.findall(r"explain\((.*?)\)", last_lines) == [
         f"step={shown['why'][-1]['step']}",
         "slot=0",
+        f"causes={assert_explained(run).more_causes}",
     ]
     listed = [item for item in data_of(page_of(run))["runs"][0]["summary"] if item[2] is None]
     assert len(listed) == len(shown["why"] + shown["faults"])

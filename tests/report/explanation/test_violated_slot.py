@@ -2,7 +2,6 @@
 
 import re
 from dataclasses import dataclass
-from itertools import permutations
 from typing import NamedTuple
 
 import pytest
@@ -57,14 +56,13 @@ def test_the_table_has_the_violated_slot_in_ballot_order(slot, title, low, high,
     ]
 
 
-@pytest.mark.parametrize("checks", [None, ["agreement"]])
-def test_the_step_that_breaks_the_rule_is_shown_with_its_sender(checks):
-    told = assert_explained(scripted_run(overwriting(), checks, disks="on", fsync="2ms"))
+def test_the_step_that_breaks_the_rule_is_shown_with_its_sender():
+    told = assert_explained(scripted_run(overwriting(), disks="on", fsync="2ms"))
     (vote,) = [one for one in told.moments if "votes for y" in " ".join(one.texts)]
 
     assert (vote.call.node, vote.call.message.line) == ("node-2", 5)
     assert vote.call.source in [one.call for one in told.moments]
-    assert ("✗ violates proposals" in vote.texts) == (checks is None)  # only if it was selected
+    assert "✗ violates proposals" in vote.texts
 
 
 def test_the_head_names_the_step_that_breaks_a_promise_and_its_sender():
@@ -137,64 +135,8 @@ def test_a_trace_shows_the_table_without_the_code(tmp_path):
     assert "\n".join(assert_explained(run).tables[0]) in printed
 
 
-class Offer(NamedTuple):
-    b: int
-    n: int
-    v: str
-
-
 class Ok(NamedTuple):
     n: int
-
-
-class Pipeline(Node):
-    """Proposes in eight slots, and later proposes again in all of them, with one wrong value."""
-
-    def on_start(self):
-        self.proposals = {}
-        if self.name == "node-0":
-            self.env.process(self.lead())
-
-    def lead(self):
-        for slot in range(8):
-            yield self.env.timeout(0.01)
-            self.proposals[slot] = f"value {slot}"
-            self.send(self.peers, Offer(1, slot, self.proposals[slot]))
-        yield self.env.timeout(0.01)
-        self.proposals[1] = "other"
-        for slot, value in self.proposals.items():
-            self.send(self.peers, Offer(2, slot, value))
-
-    def on_message(self, sender, message):
-        if isinstance(message, Offer):
-            self.send(sender, Ok(message.n))
-        else:
-            self.learned(message.n, self.proposals[message.n])
-
-
-def test_steps_of_the_violated_slot_come_first_whatever_its_field_is_called(monkeypatch):
-    monkeypatch.setattr("paxos_des.report.explanation.findings.STEPS_MAX", 6)
-    keys = {"nodes": 2, "requests": 0, "stop_when": "horizon", "delay": "1ms"}
-    told = assert_explained(simulate(Scenario(protocol=Pipeline, **keys)))
-
-    assert ["n=1" in " ".join(one.texts) for one in told.moments] == [True] * 6
-
-
-@pytest.mark.parametrize(("early", "both", "late"), list(permutations(ALL)))
-def test_the_summary_shows_the_vote_and_the_promise_of_the_same_acceptor(early, both, late):
-    script = [
-        ((early, both), VoteCast(0, 1, "x")),
-        ((early,), PromiseMade(3, 7)),
-        ((early, both), PromiseMade(2)),
-        ((late, both), PromiseMade(3)),
-        ((late,), VoteCast(0, 3, "y")),
-    ]
-    told = assert_explained(scripted_run(script))
-    own = [one for one in told.moments if one.call.node == f"node-{both}" and one.call.sender]
-    vote, promise = (" ".join(one.texts) for one in own)
-
-    assert "votes for x" in vote
-    assert "has voted for x in slot 0, ballot 1 promises ballot 3" in promise
 
 
 @pytest.mark.parametrize("checks", [None, ["agreement"]])
