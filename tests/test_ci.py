@@ -117,7 +117,8 @@ def run_ci(tmp_path):
     """Run the real script with a Makefile in which the stages named in FAILING fail."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     (tmp_path / "Makefile").write_text(MAKEFILE)
-    (tmp_path / "chromium").touch(0o755)  # so that it is not installed
+    for browser in ("chromium", "firefox-esr"):
+        (tmp_path / browser).touch(0o755)  # so that it is not installed
 
     def run(*stages, **variables):
         environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}", **variables}

@@ -38,7 +38,7 @@ def diagram_of_run(
     if first is not None:  # its earlier evidence is shown too, but breaks no rule
         first = msgspec.structs.replace(first, evidence=tuple(sorted(first.evidence)[-1:]))
     if node is not None:
-        own = [row for row in _explained(story) if node in row.nodes]
+        own = [row for row in _explained(story) if node in row.affected]
         return draw(list(own), wording, violation, first)
     needed, noise = {*steps, *_needed(story)}, set(_noise(story))
     rows = {at: row for at, row in enumerate(_explained(story)) if at in needed or at not in noise}

@@ -101,6 +101,12 @@ class TimelineEvent:
         return (self.node,) if self.peer is None else (self.node, self.peer)
 
     @property
+    def affected(self) -> set[NodeId]:
+        """Its `nodes`, and both ends of each link that it disturbs."""
+        faults = (one for one in self.entries if one["event"] == "nemesis" and one.get("peer"))
+        return set(self.nodes).union(*((one["node"], one["peer"]) for one in faults))
+
+    @property
     def numbers(self) -> list[int]:
         return [entry.get("index", -1) for entry in self.entries]
 
@@ -192,11 +198,15 @@ def _is_same_fault(event: TimelineEvent, entry: Entry) -> bool:
 
 
 def _with_links(event: TimelineEvent) -> TimelineEvent:
-    """Let a fault of links name all their nodes."""
+    """Let a fault of links name all their nodes. It belongs to the node that it cuts off from the
+    others, if there is one, and otherwise to the nemesis.
+    """
     last = event.entries[-1]
     if last["event"] == "nemesis" and last.get("peer"):
         whole = [] if event.entries[0].get("peer") else event.details
-        event.node = next(one["node"] for one in event.entries if one.get("peer"))
+        links = [{one["node"], one["peer"]} for one in event.entries if one.get("peer")]
+        shared = set.intersection(*links)
+        event.node = shared.pop() if len(shared) == 1 else "nemesis"
         event.details = [*whole, _describe_nemesis(event.entries)]
     return event
 

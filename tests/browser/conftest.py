@@ -17,6 +17,7 @@ if find_spec("playwright") is None:
     collect_ignore_glob = ["test_*.py"]
 
 PROGRAMS = ("chromium", "chromium-browser", "google-chrome")
+OFFLINE = ["--host-resolver-rules=MAP * ~NOTFOUND", "--no-proxy-server"]
 WINDOW = {"width": 1280, "height": 800}
 
 
@@ -45,7 +46,7 @@ def window() -> Iterator[Window]:
     program = next(filter(None, map(which, PROGRAMS)), None)
     assert program is not None, "no browser found: install Chromium and put it on the PATH"
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=program)
+        browser = playwright.chromium.launch(executable_path=program, args=OFFLINE)
         made = Window(browser, browser.new_page(viewport=WINDOW), [])
         watch(made.page, made.complaints)
         yield made

@@ -51,7 +51,7 @@ def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> 
     page.keyboard.press("Home")
     folds = page.evaluate("items.filter((item) => typeof item !== 'number').length")
     others = page.locator("button:visible, input:visible, select:visible, summary").count()
-    others -= page.locator("#rows button").count()
+    others -= page.locator("#rows button, #steps .step").count()  # the list is one stop
     # After scrolling, the first Tab of some Chromium versions lands in the middle of the page.
     page.evaluate("document.body.tabIndex = -1; document.body.focus()")
 
@@ -66,7 +66,11 @@ def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
     title = page.title()
     page.locator("#choose-steps").select_option("all")
 
-    focus(page, "phase 1 of (12,")
+    page.locator("#steps .step[tabindex='0']").focus()
+    for _ in range(MANY):
+        if "phase 1 of (12," in page.evaluate(FOCUSED)["name"]:
+            break
+        page.keyboard.press("ArrowUp")
     page.keyboard.press("Enter")
     assert "phase 1 of (12," in page.locator("#steps .here").inner_text()
     assert "phase 1 of (12," in page.evaluate(FOCUSED)["name"]

@@ -10,6 +10,7 @@ from report.scripted_votes import scripted_run
 from report.shrunk_runs import buggy_keys, shrunk_run
 
 from paxos_des import Node, Scenario, VoteCast, simulate
+from paxos_des.sim.describe import format_duration
 
 pytestmark = [pytest.mark.browser, pytest.mark.unbudgeted("fixed bug")]
 
@@ -89,7 +90,6 @@ def test_the_steps_of_a_summary_keep_the_violated_slot_and_open_at_its_lines(ope
         expect(page.locator("#table-title")).to_have_text(title)
         if "min(candidates" in step.text_content():
             expect(page.locator("#listing .quoted").first).to_be_attached()
-        if re.search(rf"sends Accept\(.*slot={slot}", step.text_content(), re.DOTALL):
             line = page.locator("#listing code", has_text=re.compile(r"\bcandidates\b"))
             assert any(map(is_in_listing, line.all()))
 
@@ -185,3 +185,63 @@ def test_a_what_if_with_more_requests_says_how_many_the_original_run_has(open_pa
     page.locator("#steps .link").click()
 
     assert re.findall(r"\d+", page.inner_text("#head")) == ["3", "3", "1"]
+
+
+class IgnoresRequests(Node):
+    nodes_needed = 1
+
+    def on_start(self):
+        self.set_timer("beat", 0.07)
+
+    def on_timer(self, _):
+        self.set_timer("beat", 0.07)
+
+    def on_request(self, _):
+        self.has_request = True
+
+
+@pytest.mark.parametrize("deadline_ms", [250, 350])  # the last attempt goes to either node
+def test_a_stall_has_the_time_of_its_deadline_and_opens_the_last_attempt(deadline_ms, open_page):
+    scenario = Scenario(
+        protocol=IgnoresRequests, nodes=2, clients=1, requests=1, delay="1ms",
+        request_timeout="100ms", liveness_deadline=f"{deadline_ms}ms", horizon="1s",
+        faults=[{"at": "0ms", "leave": "node-1", "state": "crash"}],
+    )  # fmt: skip
+    run = simulate(scenario, schedule=())
+    end_us = run.first_violation.time_us
+    sends = [it for it in run.trace if it["event"] == "send" and it["time_us"] <= end_us]
+    page = open_page(cached_page_of(run))
+
+    violation = page.locator("#steps li.broken")
+    expect(violation.locator(".when")).to_have_text(f"at {format_duration(end_us)}")
+    expect(violation.locator(".number")).to_be_empty()
+    page.locator("#steps .waiting .step", has_text="last asked").click()
+    assert 0 <= page.evaluate("run.time[view.event]") - sends[-1]["time_us"] <= 1_000
+
+
+def test_a_fault_of_links_belongs_to_the_node_that_it_isolates_or_to_none(open_page):
+    faults = [
+        {"at": "1ms", "cut": ["node-2", "node-*"], "duration": "1ms"},
+        {"at": "5ms", "cut": ["node-0", "node-1"], "duration": "1ms"},
+    ]
+    scenario = Scenario(protocol=IgnoresRequests, nodes=3, requests=0, faults=faults)
+    page = open_page(cached_page_of(simulate(scenario.replace(stop_when="horizon", horizon="9ms"))))
+
+    owners = page.evaluate("run.node.filter((_, row) => run.mark[row] === '!').map(nodeName)")
+
+    assert owners == ["node-2", "node-2", "nemesis", "nemesis"]
+
+
+@pytest.mark.parametrize("name", ["starter-lowest-vote", "starter-lowest-vote-in-second-slot"])
+def test_a_what_if_opens_on_the_slot_that_its_answer_names(name, open_page):
+    page = open_page(cached_page_of(shrunk_run(name)))
+
+    named, shown = [], []
+    for link in page.locator("#steps .link").all():
+        link.click()
+        if slot := re.search(r"slot (\d+)", page.inner_text("#head")):
+            named.append(slot[1])
+            shown.append(page.evaluate("view.slot"))
+        page.locator("#original").click()
+
+    assert shown == named != []

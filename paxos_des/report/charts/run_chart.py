@@ -28,14 +28,17 @@ def draw_overview(drawing: Drawing, overview: Overview, violation_us: int | None
 
 
 def _node_rows(overview: Overview) -> Iterator[tuple[str, list[Span]]]:
-    """Yield the name and the spans of each row. Nodes of a group without any share a row."""
+    """Yield the name and the spans of each row. Nodes of a group without any share a row. Groups
+    with a leader come first, so that they are in view if the chart scrolls.
+    """
     spans: dict[NodeId, list[Span]] = {node: [] for node in overview.cut_off}
     for span in overview.of_nodes:
         spans.setdefault(span.who, []).append(span)
     groups: defaultdict[str, list[NodeId]] = defaultdict(list)
     for node in dict.fromkeys((*overview.nodes, *sorted(spans))):
         groups[group_of(node)].append(node)
-    for group, nodes in groups.items():
+    leading = {group_of(span.who) for span in overview.of_nodes if span.state == LEADS}
+    for group, nodes in sorted(groups.items(), key=lambda item: item[0] not in leading):
         quiet = [node for node in nodes if node not in spans]
         yield from ((one, spans.get(one, [])) for one in nodes if one in spans or len(quiet) == 1)
         if len(quiet) > 1:

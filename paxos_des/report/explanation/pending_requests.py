@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime import messages
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.wording import Entry
@@ -42,3 +43,16 @@ def pending_requests(
             last = steps[-1] if steps else story.recorder.owner(entry["index"])
             pending[entry["node"]] = UnansweredRequest(entry, last)
     return pending
+
+
+def last_attempt(story: Story, request: Entry, end_us: int) -> HandlerCall | None:
+    """Return the step in which the last copy of a request arrives by `end_us`. If it does not,
+    return the step in which the client sent it.
+    """
+    client, number, *_ = request["command"]
+    for call in reversed(story.origins.of_node[client]):
+        for sent in reversed(call.sent) if call.at_us <= end_us else ():
+            if type(sent.message) is messages.Request and sent.message.command.sequence == number:
+                arrivals = story.origins.receivers(sent.index, sent.to[0])
+                return next((step for step in arrivals if step.at_us <= end_us), call)
+    return None

@@ -45,9 +45,17 @@ const KEYS = {
   Enter: () => go({ step: view.step ?? 0 }), Escape: () => go({ step: null }), " ": playOrStop,
 };
 
+/** Return whether an arrow key scrolls a focused panel. The diagram follows the event instead. */
+function scrollsWith(panel, key) {
+  if (!panel.matches("[tabindex]:not(#diagram, button)")) return false;
+  if (/^Arrow(Up|Down)$/.test(key)) return panel.scrollHeight > panel.clientHeight;
+  return /^Arrow/.test(key) && panel.scrollWidth > panel.clientWidth;
+}
+
 /** Return whether an element needs a key for itself. */
 function usesKey(target, key) {
   if (key === "Enter") return target.matches("a, button, input, select, summary");
+  if (scrollsWith(target, key)) return true;
   if (target.matches("select") || byId("debugger").contains(target)) return !/^(Escape|ArrowLeft|ArrowRight)$/.test(key);
   return target.matches(key === " " ? "input, button, summary" : "input");
 }
@@ -97,10 +105,19 @@ function connectControls() {
   connectDropdown(byId("choose-steps"), (list) => ({ list, item: undefined }));
   byId("slot").onchange = () => goToSlot(byId("slot").value);
   byId("diagram").onscroll = () => layOut();
+  byId("cells").onscroll = hideClippedNames;
+  byId("steps").onkeydown = moveFocusInList;
+  byId("more-causes").onclick = () => {
+    go({ list: "wider", item: undefined });
+    byId("steps").querySelector(".step[tabindex='0']").focus();
+  };
   document.onkeydown = onKey;
   addEventListener("popstate", () => go(readUrl(), "replaceState"));
   addEventListener("resize", draw);
-  byId("whole").ontoggle = draw;
+  byId("whole").ontoggle = () => {
+    const timeline = byId("whole").open ? "open" : "closed";
+    if (timeline !== view.timeline) setView({ timeline }, "replaceState");
+  };
   addEventListener("beforeprint", () => layOut(events.length <= MANY_ROWS));
   addEventListener("afterprint", () => layOut());
 }
@@ -113,7 +130,7 @@ function start(data) {
   const startsWithTimeline = !page.runs[0].summary;
   if (startsWithTimeline) document.querySelector("main").before(byId("whole"));
   const isFitted = getComputedStyle(document.body).display === "grid"; // or else the window scrolls
-  byId("whole").open = !isFitted || innerHeight >= (startsWithTimeline ? LOW_WINDOW : HIGH_WINDOW);
+  view.timeline = !isFitted || innerHeight >= (startsWithTimeline ? LOW_WINDOW : HIGH_WINDOW) ? "open" : "closed";
   byId("no-what-if").textContent = page.note;
   const hasCode = page.steps.rows.length > 0; // a recorded run has no steps
   byId("sharing").hidden = byId("hint").hidden = !hasCode;

@@ -81,6 +81,7 @@ const numberOf = (item) => item[5]; // of its step, if it describes a whole one
 function listsFor(slot) {
   const lists = new Map();
   if (run.summary) lists.set("summary", "counterexample");
+  if (run.wider) lists.set("wider", "more causes");
   if (run.slots.has(slot) && run.slots.size > 1 && !page.attributes) lists.set("slot", `slot ${slot}`);
   lists.set("all", "whole run");
   if (run.steps.length >= MANY_STEPS) lists.set("main", "faults, leaders, violations");
@@ -89,9 +90,13 @@ function listsFor(slot) {
 
 function itemsOf(list, slot) {
   if (list === "summary") return run.summary;
+  if (list === "wider") return run.wider;
   if (list === "main") return run.steps.filter(isMain);
   return list === "slot" ? run.steps.filter(([, , , about]) => about === slot || about === null) : run.steps;
 }
+
+/** Return the items of the original run's summary, with more causes if the reader lists those. */
+const summaryItems = () => (view.list === "wider" ? run.wider : page.runs[0].summary) ?? [];
 
 /** Return the number of the step that an event is a part of, or 0. Only the original run has steps. */
 const stepOf = (row) => (run === page.runs[0] && page.steps.ofRow[row]) || 0;

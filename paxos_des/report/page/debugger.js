@@ -2,6 +2,8 @@
 
 const KINDS = { h: "heading", t: "text", c: "code", u: "unused" };
 
+let mainLine; // of the listing: the one that the summary quotes, or else the step's main effect
+
 /** Return a part of a text as a node: a number stands for a step. */
 function linked(part) {
   if (typeof part !== "number") return element("bdi", "", ...unbroken(part));
@@ -24,11 +26,11 @@ function drawLine([kind, depth, number, text, ...notes]) {
 }
 
 function drawStep() {
-  if (!isOutdated("code", view.step)) return;
+  if (!isOutdated("code", view.step, view.list === "wider")) return;
   const hadFocus = byId("debugger").contains(document.activeElement);
   byId("debugger").hidden = view.step === null;
   document.body.classList.toggle("debugging", view.step !== null);
-  const links = (page.runs[0].summary ?? []).map(numberOf).filter(Boolean).map(linked);
+  const links = summaryItems().map(numberOf).filter(Boolean).map(linked);
   for (const link of links) link.ariaCurrent = link.textContent === `#${view.step}` ? "step" : null;
   byId("summary-steps").replaceChildren(...(links.length ? ["Summary:", ...links] : []));
   let line = 0;
@@ -37,11 +39,17 @@ function drawStep() {
   byId("listing").replaceChildren(...code.map(drawLine));
   const quoted = (page.steps.quoted[view.step] ?? []).map((at) => byId("listing").children[at - 1]);
   for (const row of quoted) Object.assign(row, { title: "The summary quotes this line." }).classList.add("quoted");
-  // Without a quoted line, it opens at the step's main effect, below the lines that lead to it.
-  const listing = byId("listing");
-  const main = quoted[0] ?? listing.children[page.steps.effects[view.step] - 1];
-  listing.scrollTop = main ? main.offsetTop - Math.max(0, listing.clientHeight - main.offsetHeight) / 2 : 0;
+  mainLine = quoted[0] ?? byId("listing").children[page.steps.effects[view.step] - 1];
+  byId("listing").scrollTop = 0;
   if (hadFocus) byId(code.length ? "listing" : "diagram").focus({ preventScroll: true });
+}
+
+/** Centre the step's main line in the listing, once the other panels have taken their room. */
+function revealMainLine() {
+  const listing = byId("listing");
+  if (isOutdated("main line", view.step, view.list === "wider", listing.clientWidth, listing.clientHeight) && mainLine) {
+    listing.scrollTop = mainLine.offsetTop - Math.max(0, listing.clientHeight - mainLine.offsetHeight) / 2;
+  }
 }
 
 /** Say why a step has no code here, and how to see it. */

@@ -26,7 +26,7 @@ function drawDiagram() {
     findItems();
     findLanes(events);
   }
-  if (isOutdated("words", view.slot) || hasNewRows) {
+  if (isOutdated("words", view.slot, view.list === "wider") || hasNewRows) {
     drawn.clear();
     byId("rows").replaceChildren();
   }
@@ -107,7 +107,7 @@ function drawItem(place) {
   const time = above !== undefined && timeOf(above) === timeOf(row) ? "" : duration(timeOf(row));
   const [svg, text] = row === START ? [drawing(), ["The nodes start."]] : [drawEvent(row), wordsBeside(row)];
   const made = element("div", "row event", element("span", "time", time), svg, element("span", "words", ...text));
-  made.classList.toggle("broken", run.broken.has(row));
+  made.classList.toggle("broken", run.broken.has(row) && (run.deadline === null || row === run.first?.[0]));
   made.ariaHidden = "true"; // the steps say the same
   made.onclick = () => go({ event: row, step: stepOf(row) || view.step });
   return made;
@@ -115,7 +115,7 @@ function drawItem(place) {
 
 function wordsBeside(row) {
   const [parts, slot] = [page.texts[run.text[row]], run.slot[row]];
-  const number = run.summary?.filter(([at]) => at === row).map(numberOf).find(Boolean);
+  const number = run.summary && summaryItems().filter(([at]) => at === row).map(numberOf).find(Boolean);
   return [
     number ? element("b", "", `#${number} `) : "",
     slot < 0 || String(slot) === view.slot ? "" : `slot ${slot}: `,
@@ -153,7 +153,10 @@ function drawEvent(row) {
   const colour = colourOf(run.value[row]);
   const label = (middle, text, base = y - 4) => {
     const half = text.length * HALF_LETTER;
-    svg.append(shape("text", { class: "label", x: Math.max(half, Math.min(lanesWidth - half, middle)), y: base }, text));
+    // If the lanes scroll, the current event's node is centred, so its label must stay near it.
+    const room = Math.min(lanesWidth, diagramWidth);
+    const left = Math.max(0, Math.min(lanesWidth - room, here - room / 2));
+    svg.append(shape("text", { class: "label", x: Math.max(left + half, Math.min(left + room - half, middle)), y: base }, text));
   };
   if (run.peer[row] >= 0 && run.peer[row] !== run.node[row]) {
     const other = at(run.peer[row]);

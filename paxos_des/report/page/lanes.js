@@ -6,6 +6,7 @@ const NARROW_LANE = 5.5; // rem; a narrower one has no room for a whole name, or
 let lanes = [];
 let laneWidth = 0;
 let lanesWidth = 0;
+let diagramWidth = 0; // the lanes may be wider
 let centres = new Map(); // of the lanes, by node
 let isStacked = false; // there is no room beside the arrows, so the words are below them
 let isListed = false; // the lanes are too narrow for the states, so each node gets a row instead
@@ -19,7 +20,7 @@ function findLanes(events) {
   for (const row of events) found.add(run.node[row]).add(run.peer[row]);
   lanes = sorted(found).filter((node) => node >= 0);
   const listsAttributes = page.attributes || view.slot === null; // which need wide lanes
-  const room = byId("diagram").clientWidth;
+  const room = (diagramWidth = byId("diagram").clientWidth);
   const clients = lanes.filter(isClient).length;
   const others = Math.max(1, lanes.length - clients);
   const beside = room - (listsAttributes ? 26 : 20) * rem; // without the time and the words

@@ -28,6 +28,7 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.run import Run
 from paxos_des.errors import printable, raise_if_from_outside
 from paxos_des.names import NodeId
@@ -37,6 +38,7 @@ from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
+from paxos_des.report.explanation.pending_requests import last_attempt
 from paxos_des.report.explanation.stall import Stall
 from paxos_des.report.explanation.step_list import listed_steps
 from paxos_des.report.explanation.wait_table import used_columns
@@ -141,8 +143,12 @@ def _page_and_still(
         is_same = outcome_of(story.run)[0] == outcome_of(run)[0]
         if told is None and (run.first_violation or is_stalled(run)):
             told = explanation_of(run, story if is_same else None)
-        document = _Encoder().document(title, run, story, told)
-        document["steps"] = opened_steps(run, story, told if is_same else None)
+        wider = None
+        if told is not None and told.story is story and told.more_causes:
+            wider = explanation_of(run, story, told.more_causes)
+        document = _Encoder().document(title, run, story, told, wider)
+        summaries = [one for one in (told, wider) if one is not None and is_same]
+        document["steps"] = opened_steps(run, story, summaries)
         document["inspect"] = without_folders(inspect)
         document["style"] = re.sub(_SPACES_OF_CSS, "", _code_of("page.css"))
         document["script"] = "".join(_code_of(f"{name}.js") for name in SCRIPTS)
@@ -151,12 +157,13 @@ def _page_and_still(
     encoded = b64encode(compress(data, level, mtime=0)).decode()
     picture = picture_of(story.run, story.overview, told, title)
     label = "To replay the run before shrinking" if "--as-found" in command else "To replay it"
+    diagnosis = told.diagnosis if told else ()
     parts = {
         "data": encoded,
         "loader": _code_of("loader.js"),
         "title": escape(title),
         "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
-        "diagnosis": escape(printable(" ".join(told.diagnosis))) if told else "",
+        "diagnosis": " ".join(f"<span>{escape(printable(text))}</span>" for text in diagnosis),
         "waits": _waits_html(told) if told and told.waits else "",
         "picture": picture,
         "foot": escape(printable(told.foot[0])) if told and told.foot else "",
@@ -227,8 +234,14 @@ class _Encoder:
         self.links: dict[int | None, int] = {}  # by `Step.cause`, the number of an alternative
 
     def document(
-        self, title: str, run: Run, story: Story, told: Explanation | None
+        self,
+        title: str,
+        run: Run,
+        story: Story,
+        told: Explanation | None,
+        wider: Explanation | None,
     ) -> dict[str, Any]:
+        """Return the data of a page. `wider` is the summary that its button for more shows."""
         others, note = alternatives_of(run, story)
         stories = [story, *(other.story for other in others)]
         self.values.add_important(stories, told)
@@ -246,19 +259,9 @@ class _Encoder:
         self.links = {other.item.cause: number for number, other in enumerate(others, 1)}
         runs = [self._run(story, listed_steps(story))]
         if told is not None and told.moments and told.story is story:
-            runs[0]["summary"] = self._summary(told, story)
-            if told.waits and told.found and told.found.progress:
-                runs[0]["start"] = story.first_row_of(told.found.progress)
-            if told.found and told.found.stall:
-                runs[0]["lastSteps"] = self._last_steps(story, told.found.stall)
-            if story.led:
-                rows_of_steps = (moment.row for moment in told.moments if moment.call)
-                runs[0]["led"] = deltas(sorted({*story.led, *rows_of_steps}))
-            if story.violated_slot is not None:
-                runs[0]["violatedSlot"] = describe_slot(story.violated_slot)
-                runs[0]["ofViolatedSlot"] = sorted(_rows_of_violated_slot(told, story))
-            if story.is_about_slot and story.focus is not None:
-                runs[0]["ofFocus"] = sorted(_rows_of_summary(told, story))
+            runs[0] |= self._of_summary(told, story)
+            if wider is not None and wider.moments:
+                runs[0] |= {"wider": self._summary(wider, story), "moreCauses": wider.more_causes}
         if outcome_of(story.run) != outcome_of(run):
             runs[0]["head"] = self.text((_NOT_REPRODUCIBLE,))
         self.links = {}
@@ -276,6 +279,23 @@ class _Encoder:
             "texts": list(self.texts),
             "runs": runs,
         }
+
+    def _of_summary(self, told: Explanation, story: Story) -> dict[str, Any]:
+        """Return the parts of the original run's data that depend on its summary."""
+        data: dict[str, Any] = {"summary": self._summary(told, story)}
+        if told.waits and told.found and told.found.progress:
+            data["start"] = story.first_row_of(told.found.progress)
+        if told.found and told.found.stall:
+            data["lastSteps"] = self._last_steps(story, told.found.stall)
+        if story.led:
+            rows_of_steps = (moment.row for moment in told.moments if moment.call)
+            data["led"] = deltas(sorted({*story.led, *rows_of_steps}))
+        if story.violated_slot is not None:
+            data["violatedSlot"] = describe_slot(story.violated_slot)
+            data["ofViolatedSlot"] = sorted(_rows_of_violated_slot(told, story))
+        if story.is_about_slot and story.focus is not None:
+            data["ofFocus"] = sorted(_rows_of_summary(told, story))
+        return data
 
     def _alternative(self, alternative: Alternative, original: Story) -> dict[str, Any]:
         story, note = alternative.story, difference_of(alternative.story, original)
@@ -305,6 +325,7 @@ class _Encoder:
             "first": None if first is None else [first.row, self.text(first.text)],
             "charts": [[width, *_charts(story, width)] for width in CHART_WIDTHS],
             "violated": violation is not None,
+            "deadline": _missed_deadline_us(story),
             "start": start,
             "focus": _slot_name(story.focus),
             "time": deltas(row.at_us for row in rows),
@@ -329,10 +350,12 @@ class _Encoder:
 
     def _last_steps(self, story: Story, stall: Stall) -> dict[int, int]:
         """Return, by the text of a node's wait, the step that it opens: the last one of that node
-        or, for a client, the last one with its request.
+        or, for a client, the one in which its last attempt arrives, or else is sent.
         """
         lasts = {call.node: call for call in story.recorder.calls if call.at_us <= stall.end_us}
-        lasts |= {node: it.last_step for node, it in stall.pending.items() if it.last_step}
+        for node, request in stall.pending.items():
+            if attempt := last_attempt(story, request.entry, stall.end_us):
+                lasts[node] = attempt
         waits = (step for step in story.steps if step.node in lasts)
         return {self.text(step.text): lasts[step.node].number for step in waits}
 
@@ -350,9 +373,11 @@ class _Encoder:
             it.row: it.cause for it in story.steps if it.cause is not None and it.override is None
         }
         items: list[list[Any]] = []
+        is_late = _missed_deadline_us(story) is not None
         for moment in told.moments:
             kind, number = ("call", moment.call.number) if moment.call else ("fault", 0)
-            if moment.call and violations.pop(moment.row, None):
+            is_judged_here = moment.call and not (is_late and moment.row == story.judged_row)
+            if is_judged_here and violations.pop(moment.row, None):
                 kind = "call broken"
             lines = []
             for line in moment.lines():
@@ -435,6 +460,14 @@ _NOT_REPRODUCIBLE = (
     "This run is not reproducible: it went differently when it was rerun for this report. "
     "`paxos-des run --twice` says why."
 )
+
+
+def _missed_deadline_us(story: Story) -> int | None:
+    """Return the time of a violation that no step causes, such as a stall."""
+    violation = story.run.first_violation
+    if violation is None or not is_final_check(story.run.scenario, violation.check, violation):
+        return None
+    return violation.time_us
 
 
 def _slot_name(slot: object) -> str | None:

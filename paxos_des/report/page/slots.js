@@ -56,6 +56,16 @@ function drawTable() {
   byId("table").tBodies[0].replaceChildren(...rows);
   byId("table-help").replaceChildren(...tableHelp(table, isCompact));
   scrollToCell(byId("table").querySelector(".new")?.closest("td") ?? rows.findLast((row) => row.querySelector(".value"))?.cells[0]);
+  hideClippedNames();
+}
+
+/** Hide the name of a column that is partly scrolled away, or else "a11" would read as "a1". */
+function hideClippedNames() {
+  const [corner, ...names] = byId("table").tHead.querySelectorAll("th:not(.outcome)");
+  const start = corner.getBoundingClientRect().right;
+  const end = byId("table").querySelector("th.outcome")?.getBoundingClientRect().left ?? byId("cells").getBoundingClientRect().right;
+  const boxes = names.map((name) => name.getBoundingClientRect());
+  names.forEach((name, at) => name.classList.toggle("clipped", boxes[at].left < start - 2 || boxes[at].right > end + 2));
 }
 
 function tableHead({ rounds, columns }, isCompact) {

@@ -10,8 +10,9 @@ function summaryItem([, kind, , , , , lines]) {
 }
 
 function eventItem([row, kind, text], number) {
+  const time = kind === "broken" ? run.deadline ?? timeOf(row) : timeOf(row);
   const [first = [], ...more] = kind === "change" ? plain(text).split("\n").map((line) => [line]) : linesOf(text);
-  const when = /^at \d/i.test(first[0]) ? "" : element("span", "when", `at ${duration(timeOf(row))} `); // unless it has its own time
+  const when = /^at \d/i.test(first[0]) ? "" : element("span", "when", `at ${duration(time)} `); // unless it has its own time
   const button = element("button", "step", when, element("span", "words", ...first.map(shown)),
     ...more.map((line) => element("span", "detail", ...line.map(shown))));
   return element("li", kind, element("span", "number", number ? `#${number}` : ""), button);
@@ -20,10 +21,11 @@ function eventItem([row, kind, text], number) {
 function listItem(item, place) {
   const [row, kind, text, , alternative] = item;
   const lastStep = run.lastSteps?.[text]; // a wait has no event of its own
-  const number = ["fault", "override"].includes(kind) ? 0 : lastStep ?? numberOf(item) ?? stepOf(row);
+  const isDeadline = kind === "broken" && run.deadline !== null; // no step causes it
+  const number = isDeadline || ["fault", "override"].includes(kind) ? 0 : lastStep ?? numberOf(item) ?? stepOf(row);
   const made = text === null ? summaryItem(item) : eventItem(item, number);
   const target = lastStep ? { event: undefined } : { event: row, item: place };
-  made.querySelector(".step").onclick = () => pick({ ...target, step: number || view.step });
+  made.querySelector(".step").onclick = () => pick({ ...target, step: isDeadline ? null : number || view.step });
   if (alternative !== null) {
     const link = element("button", "link", "what if not?");
     link.id = `without-${alternative}`;
@@ -41,6 +43,24 @@ function moreItems(all, place, count, words) {
   const link = element("button", "link", `… ${count.toLocaleString("en")} ${words}`);
   link.onclick = () => go({ event: all[place][0], item: place });
   return count ? [element("li", "more", link)] : [];
+}
+
+/** Offer the causes that the summary omits, and beyond those in the page, the command for more. */
+function drawMoreCauses() {
+  byId("more-causes").hidden = !(view.list === "summary" && run.wider);
+  const count = view.list === "wider" && run.moreCauses;
+  const how = page.inspect ? `${page.inspect} --causes ${count}` : `print(run.explain(causes=${count}))`;
+  byId("more-command").replaceChildren(...(count ? ["For even more causes: ", element("code", "", how)] : []));
+}
+
+/** The list is one stop for the Tab key, because it may have hundreds of steps. Arrows move within it. */
+function moveFocusInList(event) {
+  const by = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+  const buttons = [...byId("steps").querySelectorAll(".step")];
+  if (!by || !buttons.includes(event.target)) return;
+  event.preventDefault();
+  event.stopPropagation();
+  buttons[buttons.indexOf(event.target) + by]?.focus();
 }
 
 function drawSteps() {
@@ -63,7 +83,9 @@ function drawSteps() {
     made.classList.toggle("later", items[place][0] > view.event);
     made.classList.toggle("here", isHere);
     made.querySelector(".step").ariaCurrent = isHere ? "step" : null;
+    made.querySelector(".step").tabIndex = start + place === nearest ? 0 : -1; // see `moveFocusInList`
   });
+  drawMoreCauses();
   const current = drawnItems[nearest - start];
   if (!current) return;
   if (hadFocus && !list.contains(document.activeElement)) current.querySelector(".step").focus({ preventScroll: true });

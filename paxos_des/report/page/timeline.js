@@ -3,6 +3,7 @@
 let axis = null; // of the overview: its line for the current event, and where a time is
 
 function drawTimeline() {
+  byId("whole").open = view.timeline === "open";
   if (isOutdated("charts", view.run, document.body.clientWidth)) drawCharts();
   axis.line.setAttribute("transform", `translate(${axis.at(timeOf(view.event))})`);
 }
@@ -14,11 +15,11 @@ function drawCharts() {
   const room = count > 1 && whole > 80 * rem ? whole / count : whole;
   const [width, ...texts] = run.charts.findLast(([size]) => size <= room * 1.15) || run.charts[0];
   const charts = texts.map((text) => new DOMParser().parseFromString(text, "image/svg+xml").documentElement);
-  box.replaceChildren(...charts);
   byId("charts-title").textContent = count > 1 ? "Timeline and operations" : "Timeline";
   for (const chart of charts) chart.style.width = `${Math.floor(Math.min(room, width))}px`;
   const [overview] = charts;
   const [left, right, top, bottom, end] = overview.dataset.axis.split(" ").map(Number);
+  box.replaceChildren(element("div", "", overview, detachAxis(overview, bottom)), ...charts.slice(1));
   const line = shape("path", { id: "moment", d: `M-4 ${top - 6}h8l-3.5 5V${bottom}h-1V${top - 1}z` });
   overview.append(line);
   axis = { line, at: (us) => left + ((right - left) * us) / end };
@@ -29,6 +30,19 @@ function drawCharts() {
     const isFault = event.target.matches(".cut, .slow"); // the event of a link's fault may be at its other end
     goToTime((x - left) * perPixel, 4 * perPixel, isFault ? [] : nodesAt(overview, event.clientY));
   };
+}
+
+/** Move the time axis and the legend, which begin at `top`, into a picture that can stay in view. */
+function detachAxis(overview, top) {
+  const { width, height } = overview.viewBox.baseVal;
+  const [scale, parts] = [overview.cloneNode(), [...overview.children]];
+  scale.append(...parts.slice(parts.findIndex((part) => part.matches(`rect.quiet[y="${top}"]`))));
+  for (const [picture, from, to] of [[scale, top, height], [overview, 0, top]]) {
+    picture.setAttribute("viewBox", `0 ${from} ${width} ${to - from}`);
+    picture.setAttribute("height", to - from);
+  }
+  scale.removeAttribute("data-axis");
+  return Object.assign(scale, { id: "scale", ariaLabel: "The time axis and the legend", onclick: (event) => overview.onclick(event) });
 }
 
 /** Return the nodes whose bar is at a height of the window. Its label is a name, or like "3 × acceptor". */

@@ -8,6 +8,7 @@
 //   list      which steps are listed
 //   item      the place in that list that tells of the event, or -1
 //   step      the step whose code is open: 0 if the event has none, and null if the code is closed
+//   timeline  "open" or "closed"
 
 const URL_RETRY_MS = 1000;
 
@@ -21,7 +22,7 @@ function setView(change, method = "pushState") {
   stopPlaying();
   const kept = "run" in change ? {} : { ...view };
   if (kept.step > page.steps.rows.length) kept.step = 0;
-  view = completed({ ...kept, ...change });
+  view = completed({ ...kept, ...change, timeline: change.timeline ?? view.timeline });
   writeUrl(method);
   draw();
 }
@@ -61,7 +62,7 @@ function completed(wanted) {
   const list = oneOf(listsFor(slot), wanted.list);
   const step = number || !page.steps.rows.length ? null : stepFor(event, wanted.step ?? null);
   const item = itemFor(event, step, itemsOf(list, slot), wanted.item);
-  return { run: number, event, slot, show, unfolded: wanted.unfolded ?? [], list, item, step };
+  return { run: number, event, slot, show, unfolded: wanted.unfolded ?? [], list, item, step, timeline: wanted.timeline };
 }
 
 function eventFor({ event, step, slot }) {
@@ -73,7 +74,8 @@ function eventFor({ event, step, slot }) {
 /** Return the slot to show at an event: the `slot` that is shown already, if it fits the event. */
 function slotFor(event, slot) {
   if (slot === null) return null;
-  if (event === run.start && run.broken.has(event)) return run.focus;
+  // A "what if not?" opens on the slot that its answer names, whichever slot differs first.
+  if (event === run.start && (run.broken.has(event) || run.without)) return run.focus;
   const rows = eventsOfSlot(slot);
   if (rows.includes(event)) return slot;
   // A step of the summary may finish another slot before it turns to the violated one.
@@ -98,7 +100,8 @@ function itemFor(event, step, items, wanted) {
   return places.find((place) => place >= 0) ?? -1;
 }
 
-// The URL ends like `#event-40&slot-0&show-led&list-summary&item-7&step-41`. Any part may be missing.
+// The URL ends like `#event-40&slot-0&show-led&list-summary&item-7&step-41&timeline-open`. Any part
+// may be missing.
 
 let urlRetry;
 
@@ -135,6 +138,7 @@ function readUrl() {
     list: parts.get("list"),
     item: number("item"),
     step: number("step"),
+    timeline: ["open", "closed"].find((state) => state === parts.get("timeline")),
   };
 }
 
@@ -151,6 +155,7 @@ function draw() {
   drawControls();
   drawNow();
   drawDiagram();
+  revealMainLine();
   // A panel that scrolls must be within reach of the keyboard.
   for (const panel of document.querySelectorAll("header, #charts, #cells, #table-help, #cause-of-step, #now, #lanes")) {
     if (panel.scrollHeight > panel.clientHeight || panel.scrollWidth > panel.clientWidth) panel.tabIndex = 0;

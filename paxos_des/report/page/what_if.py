@@ -69,7 +69,7 @@ def _alternative(run: Run, story: Story, item: Step, number: int) -> Alternative
         del faults[number - len(overrides)]
         scenario = scenario.derive(faults=[fault.to_dict() for fault in faults])
     other = tell(run, overrides, 2 * story.rows[-1].at_us + 1, scenario=scenario)
-    if story.focus is not None and story.focus in other.slots:
+    if story.focus is not None and story.focus in other.slots and not other.is_about_slot:
         other.focus = story.focus
         other.reader.add_promises(story.focus, other.judged_row, ())
     return Alternative(item, (*story.words.overrides, *story.words.faults)[number], other)
