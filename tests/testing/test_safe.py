@@ -63,7 +63,9 @@ def test_a_failure_says_its_explanation_and_the_command(folder: Path) -> None:
     (saved,) = folder.glob("*.json")
     assert Failure.load(saved).explain().partition("\ninspect ")[0] in text
     show = rf"inspect    paxos-des show {re.escape(str(saved))}"
-    assert re.search(rf"\n\n{show} --step \d+\n{show} --slot 0\nreplay ", text)
+    assert re.search(
+        rf"\n\n{show} --step \d+\n{show} --slot 0\nmore .* --causes \d+\nreplay ", text
+    )
     assert f"paxos-des replay {saved}" in text
     assert f"open {saved.with_suffix('.html')} in a browser" in text
     assert saved.with_suffix(".html").is_file()
