@@ -33,6 +33,12 @@ def standby(play: PlotDirector) -> None:
     play.cue = Cue("decision", play.random.choice(_peers(play) or [play.cue.node]))
 
 
+def follower(play: PlotDirector) -> None:
+    """Choose another member of the quorum."""
+    others = [node for node in play.quorum.members if node != play.cue.node]
+    play.cue = Cue("decision", play.random.choice(others or [play.cue.node]))
+
+
 def proposer(play: PlotDirector) -> Wait:
     """Wait for a member's next proposal of a type that gets answers."""
 
