@@ -58,6 +58,14 @@ def test_a_sweep_without_a_varied_key_has_a_figure():
     assert lines_of(axes)["total"] == [pytest.approx(downtime_us / 1e6)]
 
 
+def test_the_caption_mentions_untried_outages_only_if_the_table_has_them():
+    def caption(table):
+        return " ".join(plot_service(table, details=True).get_supxlabel().split())
+
+    assert "untried" in caption(swept())
+    assert "untried" not in caption(swept().drop(columns="costliest_outages"))
+
+
 def test_each_source_stands_at_its_own_time():
     table = joined(point(3, no_quorum=3_000, recoveries=0.1), point(5, no_quorum=50, failovers=4))
 

@@ -54,6 +54,7 @@ from paxos_des.sweep.figures.panel import (
     with_cluster_names,
 )
 from paxos_des.sweep.intervals import check_columns
+from paxos_des.sweep.long_run.columns import OUTAGES
 from paxos_des.sweep.long_run.point_estimate import has_long_run
 from paxos_des.sweep.measured_time import measured_time
 from paxos_des.sweep.outages import NO_ANSWER
@@ -336,6 +337,14 @@ def _when_failed(origin: Mapping[str, Any]) -> Iterator[str]:
         yield "faults come at random times"
 
 
+def _scope_of_intervals(table: pd.DataFrame) -> str:
+    if not has_long_run(table):
+        return "unless all runs agree"
+    if not has_values(table, OUTAGES):  # version 0.17 listed none
+        return "without stalls that no run met"
+    return "including untried outages"
+
+
 def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hidden: int) -> None:
     said = []
     if (origin := provenance_of(table)) and "seed" in table:
@@ -358,8 +367,7 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
     elif measured := measured_time(table):
         said.append(measured)
     if table.duplicated(list(varied)).any():
-        unless = "including untried outages" if has_long_run(table) else "unless all runs agree"
-        said.append(f"Bars: 95% confidence, {unless}.")
+        said.append(f"Bars: 95% confidence, {_scope_of_intervals(table)}.")
     else:
         said.append("One run for each point, so there are no intervals.")
     if has_long_run(table):
