@@ -1,6 +1,7 @@
 """A sweep lists the lasting outages of any quorum rule, and names those that cost the most."""
 
 import csv
+import io
 import json
 from itertools import product
 from math import prod
@@ -11,7 +12,7 @@ from shell import in_process
 from yearly_failures import DOWN, YEAR_S, Majority, at_least_down, entry, seconds, swept, yearly
 
 from paxos_des.sweep import load_table, summarize, sweep
-from paxos_des.sweep.long_run import listing
+from paxos_des.sweep.long_run import listing, staged_run
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 PLAN = """
@@ -59,6 +60,34 @@ def test_a_machine_may_both_break_and_reboot():
 
     down = 1 - (1 - DOWN) * 720 / 722
     assert_right(table, YEAR_S * (3 * down**2 - 2 * down**3))
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_hourly_restarts_of_the_leaders_leave_the_time_without_a_quorum_in_both_bounds():
+    restarts = entry("leader-*", "exponential 1h", "exponential 2s")
+    scenario = yearly("multi-paxos", entry("acceptor-*"), restarts, acceptors=3, leaders=3)
+
+    found = seconds(swept(scenario))
+
+    truth_s = YEAR_S * at_least_down(2, 3)
+    assert found["no_quorum"] == pytest.approx(truth_s, rel=0.001)
+    assert found["downtime_low"] > 0.8 * truth_s
+    assert found["unseen_stall"] < 0.1 * found["downtime"]
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_reboots_leave_only_the_tolerated_share_untried():
+    reboots = entry(up="exponential 720h", down="exponential 10m")
+
+    found = seconds(swept(yearly(Majority, entry(), reboots, nodes=5), 1))
+
+    assert found["unseen_stall"] < 0.06 * found["downtime"]
+
+
+def test_failures_of_a_millisecond_in_a_thousand_years_get_an_estimate():
+    found = seconds(swept(yearly(Majority, entry(up="exponential 8760000h", down="1ms"))))
+
+    assert 0 <= found["downtime_low"] <= found["downtime"] <= found["downtime_high"] < 0.1
 
 
 class Witness(Majority):
@@ -128,6 +157,26 @@ def test_the_states_beyond_the_limit_on_events_count_in_the_upper_bound(monkeypa
 
     assert found["downtime_low"] <= weighted_truth_s() <= found["downtime_high"]
     assert found["unseen_stall"] > weighted_truth_s() / 2
+
+
+class AnyNode(Majority):
+    """It declares a majority, but one node is enough."""
+
+    needed = 1
+
+
+def test_an_untried_state_is_not_listed_as_an_outage(monkeypatch):
+    monkeypatch.setattr(listing, "QUICK_SHARE", 0)
+    monkeypatch.setattr(listing._Lister, "_repeat_slowly", lambda *_: True)
+
+    assert outages_of(swept(yearly(AnyNode), 1)) == {}
+
+
+def test_each_seed_has_its_own_limit_on_events(monkeypatch):
+    scenario = yearly(Majority, nodes=1)
+    monkeypatch.setattr(staged_run, "EVENTS_MAX", 1)
+
+    assert list(swept(scenario)["downtime_doubt"]) == [staged_run.TOO_LONG] * 2
 
 
 def test_a_point_whose_single_failures_exceed_the_limit_gets_no_number(monkeypatch):
@@ -211,6 +260,14 @@ def test_a_table_from_before_the_list_keeps_its_interval():
 
     assert point["costliest_outages"] == []
     assert point["downtime_high_us"] <= summarize(table)["downtime_high_us"][0]
+
+
+def test_pandas_writes_the_outages_of_a_summary_as_json():
+    summary = summarize(swept(yearly(Majority, nodes=1), 1))
+
+    (row,) = csv.DictReader(io.StringIO(summary.to_csv()))
+
+    assert json.loads(row["costliest_outages"]) == summary["costliest_outages"][0] != []
 
 
 def test_an_interrupted_sweep_lists_no_point_again(tmp_path, monkeypatch):

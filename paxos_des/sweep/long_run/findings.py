@@ -28,6 +28,7 @@ class Outage(msgspec.Struct):
     late: float  # the share of the requests
     share: float = 0  # of all time
     sure_share: float = 0  # the part that trials have shown
+    is_guess: bool = False  # whether it only lacks a declared quorum, and may still serve
 
 
 class Lateness(NamedTuple):
@@ -80,20 +81,22 @@ class Findings:
                 found = Lateness(found.estimate, most, is_known=True)
         self._implied[state] = max(count, len(self._tried)), found
         is_guessed = not found.is_known and self.lacks_quorum(state)
-        return found._replace(estimate=1) if is_guessed else found
+        return Lateness(1, found.most, is_known=False) if is_guessed else found
 
     def outages(self, flow: Flow) -> tuple[list[Outage], float]:
         """Return the outages, and the share of all time that they could still be missing."""
-        by_cause: dict[tuple[str, str, bool], Outage] = {}
+        by_cause: dict[tuple[str, str, bool, bool], Outage] = {}
         missing, involved = flow.unsure_share, cache(self._involved)
         for situation, share in flow.shares.items():
             state, sure_share = situation.state, flow.sure_shares[situation]
-            late, most, _ = self.lateness(state)
+            late, most, is_known = self.lateness(state)
             missing += sure_share * (most - late) - (share - sure_share) * late
             if late and share:
                 source = NO_QUORUM if late == 1 and self._chain.shortfall(state.down) else STALLED
                 cause = self._describe(situation, involved(state))
-                outage = by_cause.setdefault((cause, source, late < 1), Outage(cause, source, late))
+                is_guess = late == 1 and not is_known
+                new = Outage(cause, source, late, is_guess=is_guess)
+                outage = by_cause.setdefault((cause, source, late < 1, is_guess), new)
                 outage.share += share
                 outage.late += (late - outage.late) * share / outage.share  # a running mean
                 outage.sure_share += sure_share
