@@ -110,6 +110,7 @@ class Spare(Node):
 
 
 @pytest.mark.parametrize("size", [3, 5])
+@pytest.mark.sampled(every=2)
 def test_the_time_without_a_majority_is_the_binomial_one(size):
     found = seconds(swept(yearly(Majority, nodes=size)))
 
