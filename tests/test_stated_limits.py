@@ -60,7 +60,7 @@ def enforced_limits():
         "`random_failures`": [scaled("sim.delays", "DELAY_US_MAX", 365 * 86_400 * SECOND_US)],
         "downtime per year": [
             *constants("sweep.long_run.assumptions", "NODES_MAX", "RATE_MAX"),
-            *constants("sweep.long_run.listing", "EVENTS_MAX"),
+            *constants("sweep.long_run.outage_listing", "EVENTS_MAX"),
         ],
         "failure file": [
             *constants("support.file_formats", "BYTES_MAX"),

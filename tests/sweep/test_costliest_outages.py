@@ -12,7 +12,7 @@ from shell import in_process
 from yearly_failures import DOWN, YEAR_S, Majority, at_least_down, entry, seconds, swept, yearly
 
 from paxos_des.sweep import load_table, summarize, sweep
-from paxos_des.sweep.long_run import listing, staged_run
+from paxos_des.sweep.long_run import outage_listing, staged_run
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 PLAN = """
@@ -151,7 +151,7 @@ def test_an_undeclared_quorum_rule_is_measured():
 
 
 def test_the_states_beyond_the_limit_on_events_count_in_the_upper_bound(monkeypatch):
-    monkeypatch.setattr(listing, "QUICK_SHARE", 1e-9)
+    monkeypatch.setattr(outage_listing, "QUICK_SHARE", 1e-9)
 
     found = seconds(swept(yearly(Weighted, nodes=4)))
 
@@ -166,8 +166,8 @@ class AnyNode(Majority):
 
 
 def test_an_untried_state_is_not_listed_as_an_outage(monkeypatch):
-    monkeypatch.setattr(listing, "QUICK_SHARE", 0)
-    monkeypatch.setattr(listing._Lister, "_repeat_slowly", lambda *_: True)
+    monkeypatch.setattr(outage_listing, "QUICK_SHARE", 0)
+    monkeypatch.setattr(outage_listing._Lister, "_repeat_slowly", lambda *_: True)
 
     assert outages_of(swept(yearly(AnyNode), 1)) == {}
 
@@ -180,7 +180,7 @@ def test_each_seed_has_its_own_limit_on_events(monkeypatch):
 
 
 def test_a_point_whose_single_failures_exceed_the_limit_gets_no_number(monkeypatch):
-    monkeypatch.setattr(listing, "EVENTS_MAX", 500)
+    monkeypatch.setattr(outage_listing, "EVENTS_MAX", 500)
 
     table = swept(yearly(Majority))
 
@@ -280,7 +280,7 @@ def test_an_interrupted_sweep_lists_no_point_again(tmp_path, monkeypatch):
     fresh = sweep(*arguments, **options)
     with pytest.raises(KeyboardInterrupt):
         sweep(*arguments, **options, out=tmp_path, on_progress=interrupt)
-    monkeypatch.setattr(listing, "EVENTS_MAX", 0)  # another list would give no estimate
+    monkeypatch.setattr(outage_listing, "EVENTS_MAX", 0)  # another list would give no estimate
     sweep(*arguments, **options, out=tmp_path)
 
     resumed = load_table(tmp_path / "table.parquet")

@@ -4,7 +4,7 @@ import pytest
 from yearly_failures import DOWN, YEAR_S, Majority, at_least_down, entry, seconds, swept, yearly
 
 from paxos_des import Node
-from paxos_des.sweep.long_run import listing
+from paxos_des.sweep.long_run import outage_listing
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -62,6 +62,6 @@ def test_an_exception_minutes_after_a_tolerated_failure_is_a_violation():
 
 
 def test_the_interval_is_open_if_no_events_are_left_to_keep_a_node_down(monkeypatch):
-    monkeypatch.setattr(listing, "EVENTS_MAX", 10_000)
+    monkeypatch.setattr(outage_listing, "EVENTS_MAX", 10_000)
 
-    assert list(swept(archived(), 1)["downtime_doubt"]) == [listing.UNFINISHED]
+    assert list(swept(archived(), 1)["downtime_doubt"]) == [outage_listing.UNFINISHED]

@@ -14,7 +14,7 @@ from paxos_des.search.fuzzing.default_search import (
 )
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.strategies.many_scenarios import DRAWN
-from paxos_des.search.fuzzing.strategies.plots.runs import TRICKS, allowed_tricks
+from paxos_des.search.fuzzing.strategies.plots.plot_runs import TRICKS, allowed_tricks
 from paxos_des.sim.link_words import join_names
 from paxos_des.support.diagnostics import reporting
 

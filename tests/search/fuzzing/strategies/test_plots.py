@@ -20,7 +20,7 @@ from paxos_des.search.failures.possible_runs import could_be_drawn, keeps_bound
 from paxos_des.search.fuzzing.default_search import Unnamed, planned_kinds
 from paxos_des.search.fuzzing.ruled_out import ruled_out_parts
 from paxos_des.search.fuzzing.strategies.kinds import KINDS, allowed_kinds
-from paxos_des.search.fuzzing.strategies.plots.runs import TRICKS
+from paxos_des.search.fuzzing.strategies.plots.plot_runs import TRICKS
 from paxos_des.search.fuzzing.strategies.runs import Setup
 
 pytestmark = [

@@ -10,8 +10,8 @@ from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.search import shrink
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.branching import Branching
-from paxos_des.search.fuzzing.strategies.plots.runs import run_plots
-from paxos_des.search.fuzzing.strategies.plots.tables import SLOW_FAULTS
+from paxos_des.search.fuzzing.strategies.plots.plot_runs import run_plots
+from paxos_des.search.fuzzing.strategies.plots.plot_tables import SLOW_FAULTS
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.sim.choices import MESSAGES_FIRST, Choice, ChoiceKey, canonical_json
 from paxos_des.testing.examples import example_of

@@ -15,8 +15,8 @@ from paxos_des.errors import InputError, ScenarioError
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
-from paxos_des.search.fuzzing.strategies.plots.runs import run_plots
-from paxos_des.search.fuzzing.strategies.plots.tables import SPLIT_WRITES
+from paxos_des.search.fuzzing.strategies.plots.plot_runs import run_plots
+from paxos_des.search.fuzzing.strategies.plots.plot_tables import SPLIT_WRITES
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.testing import UntestedWarning
 

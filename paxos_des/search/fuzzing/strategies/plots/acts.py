@@ -9,16 +9,18 @@ from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.fuzzing.strategies.plots.clients import SentRequest
 from paxos_des.search.fuzzing.strategies.plots.cues import Cue
-from paxos_des.search.fuzzing.strategies.plots.director import PlotDirector, Wait
+from paxos_des.search.fuzzing.strategies.plots.plot_director import PlotDirector, Wait
 from paxos_des.sim.delays import ALL, quantile_function
 from paxos_des.sim.storage import RESTART_US
 
 # In how many of ten cases each thing happens.
 LEAK_ODDS = 3  # the message at which a node is hidden still reaches one member
 HEARD_ODDS = 7  # a restarted node's answers to old messages reach hidden nodes too
-TOLD_ODDS = (6, 10, 10)  # `tell` delivers a type
+TOLD_ODDS = (6, 10, 10)  # `inform` delivers a type
 GREETING_ODDS = 3  # a candidate gets a read as soon as it campaigns
 ALWAYS = 10
+SPARE_CLIENTS = 2
+"""A greeting leaves one client for the write, and one for the read that follows."""
 
 
 # Acts that choose another subject.
@@ -74,7 +76,7 @@ def hide(play: PlotDirector) -> None:
         play.quorum.let_through([(cue.node, play.random.choice(members))], 0)
 
 
-def isolate(play: PlotDirector) -> None:
+def seclude(play: PlotDirector) -> None:
     """Hide only the subject."""
     play.hide_only({play.cue.node})
 
@@ -142,39 +144,39 @@ def withhold(play: PlotDirector) -> Wait:
 
 
 def deafen(play: PlotDirector) -> None:
-    """Isolate the subject, but let its own messages out for a while."""
-    isolate(play)
+    """Seclude the subject, but let its own messages out for a while."""
+    seclude(play)
     links = product([play.cue.node], play.quorum.members)
     play.quorum.let_through(links, play.random.randrange(2 * play.while_us + 1))
 
 
 def delay_answers(play: PlotDirector) -> Wait:
-    """Isolate the subject after a periodic question, and hold the answers for most of a period."""
+    """Seclude the subject after a periodic question, and hold the answers for most of a period."""
     subject, answered = play.cue.node, play.old.answer_types
     yield from play.wait_for_step(
         play.longest_us // 2,
         lambda cue: cue.node == subject and cue.kind == "reminder" and cue.sends in answered,
     )
-    isolate(play)
+    seclude(play)
     play.quorum.let_through(product([subject], play.quorum.members), 0)
     period_us = min(play.cue.quiet_us, play.longest_us)
     yield from play.wait(period_us - play.random.randrange(period_us // 4 + 1) - play.trip_us)
-    tell_answers(play)
+    inform_of_answers(play)
 
 
-def tell(play: PlotDirector) -> None:
+def inform(play: PlotDirector) -> None:
     """Give the subject all or some types of the messages that it has missed."""
     play.old.age()
     play.old.release_stopped(play.cue.node, play.random.choice(TOLD_ODDS))
 
 
-def tell_answers(play: PlotDirector) -> None:
+def inform_of_answers(play: PlotDirector) -> None:
     play.old.age()
     for kinds in play.old.answer_types.values():
         play.old.release(play.cue.node, ALWAYS, kinds)
 
 
-def tell_quorum(play: PlotDirector) -> None:
+def inform_quorum(play: PlotDirector) -> None:
     play.old.age()
     for node in play.quorum.members:
         play.old.release_stopped(node, ALWAYS, is_sample=True)
@@ -183,7 +185,7 @@ def tell_quorum(play: PlotDirector) -> None:
 def relay(play: PlotDirector) -> Wait:
     """Hide another node instead, which becomes the subject and gets the messages that it missed."""
     standby(play)
-    isolate(play)
+    seclude(play)
     play.old.release_stopped(play.cue.node, ALWAYS)
     return play.wait(2 * play.trip_us)
 
@@ -261,7 +263,7 @@ def doze(play: PlotDirector) -> Wait:
         yield from play.wait(play.lasts_us[1] + BEGINS_AFTER_US)
 
 
-def freeze(play: PlotDirector) -> None:
+def suspend(play: PlotDirector) -> None:
     """Hide and pause the subject. Only the answers to its last messages wait for it."""
     play.take_over(hiding=play.cue.node)
     play.quorum.let_through(permutations(play.scenario.roles.servers, 2), play.trip_us // 2)
@@ -271,7 +273,8 @@ def freeze(play: PlotDirector) -> None:
 # Acts that let time pass.
 
 
-def decide(play: PlotDirector) -> Wait:
+def settle(play: PlotDirector) -> Wait:
+    """Wait for the quorum's next decision."""
     yield from play.wait(play.longest_us, play.has_decided)
     play.decisions_due = 1
 
@@ -326,29 +329,29 @@ def replace(play: PlotDirector) -> Wait:
     greeted: NodeId | None = None
 
     def is_done() -> bool:
-        return any(write.is_answered for write in writes)
+        return any(request.is_answered for request in writes)
 
     def is_due() -> bool:
-        if not any(write.is_pending for write in writes):
+        if not any(request.is_pending for request in writes):
             return clients.free > 0
         return play.candidate != greeted and clients.free > 1  # one client stays free to read
 
     while not is_done() and play.env.now < end_us:
         greeted = play.candidate
-        if greeted and clients.free > 2 and play.random.happens(GREETING_ODDS):  # noqa: PLR2004
+        if greeted and clients.free > SPARE_CLIENTS and play.random.happens(GREETING_ODDS):
             clients.ask(greeted, writes=False)
         yield from play.wait(play.trip_us)
         writes.append(clients.ask(greeted, writes=True))
         yield from play.wait(end_us - play.env.now, lambda: is_done() or is_due())
 
 
-def write(play: PlotDirector) -> None:
+def tempt(play: PlotDirector) -> None:
     """Send the subject a write of another key, unless that leaves no client for the quorum."""
     if play.clients.free > 1:
         play.clients.ask(play.cue.node, writes=True, is_apart=True)
 
 
-def read(play: PlotDirector) -> Wait:
+def probe(play: PlotDirector) -> Wait:
     """Send the subject a read, and resume it if it is paused."""
     play.clients.ask(play.cue.node, writes=False)
     yield from play.wait(play.trip_us)

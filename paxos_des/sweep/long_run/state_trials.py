@@ -6,8 +6,8 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.vote_reports import RecordedVote
 from paxos_des.sim.events import EmitEvent
 from paxos_des.sweep.long_run.chain import State, Voters, bits_of
+from paxos_des.sweep.long_run.service_watch import STEP_US, Watched, WatchPace, watch_service
 from paxos_des.sweep.long_run.stage import OutageStage, Steps
-from paxos_des.sweep.long_run.watch import STEP_US, Pace, Watched, watch
 
 SURVEY_STREAK = 60  # if 5 % of all requests are late, only 5 % of such streaks are in time
 STEP_STREAK = 5  # on the way to a state; a node that is down then misses some writes
@@ -31,7 +31,7 @@ class Survey(NamedTuple):
     voters: Voters | None  # if they never change
 
 
-def survey(stage: OutageStage, pace: Pace) -> Steps[Survey]:
+def survey(stage: OutageStage, pace: WatchPace) -> Steps[Survey]:
     """Try all faults in one run, so that any harm that outlasts a repair adds up."""
     reported: set[Voters] = set()
 
@@ -42,16 +42,16 @@ def survey(stage: OutageStage, pace: Pace) -> Steps[Survey]:
     stage.cluster.trace.observe(RecordedVote, on_vote)
     yield stage.env.timeout(STEP_US)
     stage.keep_down(0)
-    healthy = yield from watch(stage, Pace(pace.patience_us, streak=SURVEY_STREAK))
+    healthy = yield from watch_service(stage, WatchPace(pace.patience_us, streak=SURVEY_STREAK))
     pace, candidates, seen = pace._replace(usual=healthy.timers), stage.candidates, []
     thorough, of_leader = pace._replace(streak=SURVEY_STREAK), _of_leader(stage)
     faults = sorted(stage.chain.faults.values(), key=lambda fault: not fault & of_leader)
     for fault in faults if healthy.serves else ():
         is_leader = bool(fault & _of_leader(stage))
         stage.keep_down(fault)
-        seen.append((State.of(fault, is_leader), (yield from watch(stage, thorough))))
+        seen.append((State.of(fault, is_leader), (yield from watch_service(stage, thorough))))
         stage.keep_down(0)
-        back = yield from watch(stage, thorough if fault & of_leader else pace)
+        back = yield from watch_service(stage, thorough if fault & of_leader else pace)
         seen.append((State(0, 0, fault, is_leader), back))
         if not back.serves:
             break
@@ -59,7 +59,12 @@ def survey(stage: OutageStage, pace: Pace) -> Steps[Survey]:
 
 
 def try_state(
-    stage: OutageStage, state: State, pace: Pace, may_lead: set[NodeId], *, is_slow: bool = False
+    stage: OutageStage,
+    state: State,
+    pace: WatchPace,
+    may_lead: set[NodeId],
+    *,
+    is_slow: bool = False,
 ) -> Steps[Seen]:
     """Stage a state, and watch it last, unless its stale nodes cannot miss any request.
 
@@ -68,7 +73,7 @@ def try_state(
     """
     step = pace._replace(streak=min(pace.streak, STEP_STREAK))
     seen: Seen = []
-    yield from watch(stage, Pace(pace.patience_us, streak=1))
+    yield from watch_service(stage, WatchPace(pace.patience_us, streak=1))
     movable = state.failed & ~state.stale if state.has_lost_leader else state.failed
     losers = {*stage.chain.nodes_of(movable)}
     wanted = {node for node in stage.candidates if (node in losers) == state.has_lost_leader}
@@ -89,7 +94,7 @@ def try_state(
             yield from _wait_long(stage, down, pace)
         if down == state.down == state.failed:
             break
-        seen.append((State.of(down, is_leader), (yield from watch(stage, step))))
+        seen.append((State.of(down, is_leader), (yield from watch_service(stage, step))))
         if not seen[-1][1].serves:
             if faults & state.stale:
                 return seen
@@ -99,27 +104,27 @@ def try_state(
         yield stage.env.timeout(round(pace.patience_us * HOLD) + stage.deadline_us)
     if down != state.down or state.failed != state.down:
         stage.keep_down(state.down)
-    return [*seen, (state, (yield from watch(stage, pace)))]
+    return [*seen, (state, (yield from watch_service(stage, pace)))]
 
 
 def _of_leader(stage: OutageStage) -> int:
     return stage.chain.faults_of(stage.leader)
 
 
-def _move_lead(stage: OutageStage, wanted: set[NodeId], pace: Pace) -> Steps[None]:
+def _move_lead(stage: OutageStage, wanted: set[NodeId], pace: WatchPace) -> Steps[None]:
     """Fail and repair the leader until one of the wanted nodes leads."""
     for _ in range(ELECTIONS * len(stage.candidates)):
         if not wanted or stage.leader in wanted or not _of_leader(stage):
             return
         stage.keep_down(bits_of(_of_leader(stage))[0])
-        has_failover = (yield from watch(stage, pace)).serves
+        has_failover = (yield from watch_service(stage, pace)).serves
         stage.keep_down(0)
-        yield from watch(stage, pace)
+        yield from watch_service(stage, pace)
         if not has_failover:
             return
 
 
-def _wait_long(stage: OutageStage, fault: int, pace: Pace) -> Steps[None]:
+def _wait_long(stage: OutageStage, fault: int, pace: WatchPace) -> Steps[None]:
     """Wait for a protocol that polls its clock, and then replaces a node or gives up."""
     repair_rate = min(stage.chain.repair_rates[place] for place in stage.chain.places_of(fault))
     longest_us = min(max(LONGEST_US, pace.patience_us), REPAIRS / repair_rate)

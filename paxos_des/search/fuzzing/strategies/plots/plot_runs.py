@@ -15,9 +15,15 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.plots import acts
 from paxos_des.search.fuzzing.strategies.plots.bare_quorum import Link
 from paxos_des.search.fuzzing.strategies.plots.cues import CueKind
-from paxos_des.search.fuzzing.strategies.plots.director import Act, Plot, PlotDirector, Program, Row
 from paxos_des.search.fuzzing.strategies.plots.old_messages import Occasions
-from paxos_des.search.fuzzing.strategies.plots.tables import Table
+from paxos_des.search.fuzzing.strategies.plots.plot_director import (
+    Act,
+    CueRow,
+    Plot,
+    PlotDirector,
+    Repertoire,
+)
+from paxos_des.search.fuzzing.strategies.plots.plot_tables import PlotTable
 from paxos_des.search.fuzzing.strategies.step_faults import ShortRun, StepFaults, may_overlap
 from paxos_des.search.fuzzing.variation import (
     CalmVariants,
@@ -89,10 +95,10 @@ class Trick(NamedTuple):
 
 
 TRICKS = {
-    "partitions": Trick(may_hide, (acts.hide, acts.isolate, acts.promote, acts.await_rival)),
+    "partitions": Trick(may_hide, (acts.hide, acts.seclude, acts.promote, acts.await_rival)),
     "lost or late messages": Trick(
         lambda scenario: may_hide(scenario) and lossy_links(scenario),
-        (acts.lose, acts.withhold, acts.deafen, acts.delay_answers, acts.relay, acts.tell),
+        (acts.lose, acts.withhold, acts.deafen, acts.delay_answers, acts.relay, acts.inform),
     ),
     "late duplicates": Trick(copied_links),
     "crashes": Trick(
@@ -100,7 +106,7 @@ TRICKS = {
         (acts.crash, acts.fell, acts.restart_witnesses, acts.restart_others),
     ),
     "pauses": Trick(
-        lambda scenario: "pause" in step_kinds(scenario), (acts.pause, acts.doze, acts.freeze)
+        lambda scenario: "pause" in step_kinds(scenario), (acts.pause, acts.doze, acts.suspend)
     ),
     "torn writes": Trick(may_split_writes),
     "scripted requests": Trick(may_script),
@@ -113,7 +119,7 @@ def allowed_tricks(scenario: Scenario) -> list[str]:
     return [name for name, trick in TRICKS.items() if trick.is_allowed(scenario)]
 
 
-def run_plots(table: Table, search: StepFaults, seed: int) -> ShortRun:
+def run_plots(table: PlotTable, search: StepFaults, seed: int) -> ShortRun:
     random = Random(seed, "plots")
     has_scripts = bool(table.scripts) and "scripted requests" in allowed_tricks(search.scenario)
     if has_scripts and (not table.rows or random.chance(2)):
@@ -123,28 +129,32 @@ def run_plots(table: Table, search: StepFaults, seed: int) -> ShortRun:
     if search.has_early_sends and "unsaved" in table.rows and random.happens(SLOW_DISK_ODDS):
         keys |= _slow_disks(search.scenario)
     plan = search.plan(random, table.pace, longest_us)
-    direct = partial(PlotDirector, plan=plan, program=_program(table, search.scenario, random))
+    direct = partial(
+        PlotDirector, plan=plan, repertoire=_repertoire(table, search.scenario, random)
+    )
     return search.run(search.variants.scenario_with(keys), direct, seed)
 
 
-def _run_scripts(table: Table, search: StepFaults, random: Random, seed: int) -> ShortRun:
+def _run_scripts(table: PlotTable, search: StepFaults, random: Random, seed: int) -> ShortRun:
     scripted, nemesis = _with_script(search.scenario, search.variants), search.nemesis
     assert scripted is not None, search.scenario.name
     longest_us = nemesis.lasts_us[1] * (SCRIPT_STRETCH if search.may_stretch else 1)
     plan = search.plan(random, table.pace, longest_us)._replace(
         from_us=nemesis.from_us, open_until_us=nemesis.until_us, end_us=nemesis.until_us
     )
-    direct = partial(PlotDirector, plan=plan, program=_program(table, search.scenario, random))
+    direct = partial(
+        PlotDirector, plan=plan, repertoire=_repertoire(table, search.scenario, random)
+    )
     return search.run(scripted, direct, seed)
 
 
-def _program(table: Table, scenario: Scenario, random: Random) -> Program:
+def _repertoire(table: PlotTable, scenario: Scenario, random: Random) -> Repertoire:
     """Draw the part of a table that one run plays."""
     tricks, barred = allowed_tricks(scenario), set[Act]()
     for name, trick in TRICKS.items():
         barred.update(() if name in tricks else trick.acts)
     barred.update(act for act in table.optional if random.chance(WITHOUT_ONE_IN))
-    rows: dict[CueKind, Row] = {}
+    rows: dict[CueKind, CueRow] = {}
     for kind, row in table.rows.items():
         is_sure = not scenario.total_requests and kind in ("decision", "proposal")
         odds, plots = 10 if is_sure else random.choice(row.odds), _without(barred, row.plots)
@@ -155,7 +165,7 @@ def _program(table: Table, scenario: Scenario, random: Random) -> Program:
         watched.add("task")  # it shows when chores are due
     interruptions = random.choice(table.interruptions)
     stops_messages = table.occasions is not None and "lost or late messages" in tricks
-    return Program(
+    return Repertoire(
         rows,
         random.shuffled(_without(barred, table.scripts))[:SCRIPTS_PER_RUN],
         random.choice(table.openings),

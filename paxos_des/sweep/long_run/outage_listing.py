@@ -24,17 +24,17 @@ from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.sweep.long_run.assumptions import may_lose_by_chance, requests_per_second
 from paxos_des.sweep.long_run.chain import Flow, OutageChain, OutageWalk, State
 from paxos_des.sweep.long_run.columns import YEAR_US
-from paxos_des.sweep.long_run.findings import Findings, Outage
-from paxos_des.sweep.long_run.stage import OutageStage, Staging, Steps
-from paxos_des.sweep.long_run.trials import LONGEST_US, Seen, survey, try_state
-from paxos_des.sweep.long_run.watch import (
+from paxos_des.sweep.long_run.outage_findings import Outage, OutageFindings
+from paxos_des.sweep.long_run.service_watch import (
     CALM_US,
     STALL_FACTOR,
     TIMER_MAX_US,
-    Pace,
     TimerLengths,
     Watched,
+    WatchPace,
 )
+from paxos_des.sweep.long_run.stage import OutageStage, Staging, Steps
+from paxos_des.sweep.long_run.state_trials import LONGEST_US, Seen, survey, try_state
 
 EVENTS_MAX = 3_000_000  # for one point; a longer horizon raises it
 QUICK_SHARE = 0.4  # of those events, for step 2
@@ -60,7 +60,7 @@ UNFINISHED = "no events were left to keep a node down for long (raise horizon to
 TOO_MUCH_WORK = "its single failures take too many events (raise horizon to allow more)"
 
 
-class Listing(msgspec.Struct):
+class OutageListing(msgspec.Struct):
     """What the trials of a point have shown. It is plain data, to be stored and sent to workers."""
 
     outages: list[Outage] = []
@@ -83,7 +83,7 @@ class _NoResultError(Exception):
     """A trial has violated a check, or has used up the events."""
 
 
-def list_outages(staging: Staging) -> Listing:
+def list_outages(staging: Staging) -> OutageListing:
     """Return the outages of a scenario, which must not break any assumption."""
     lister = _Lister(staging)
     with suppress(_NoResultError):
@@ -95,9 +95,9 @@ def list_outages(staging: Staging) -> Listing:
 class _Lister:
     def __init__(self, staging: Staging) -> None:
         self._staging, self._chain = staging, OutageChain(staging.scenario)
-        self._listing = Listing(patience_us=max(PATIENT_US, staging.scenario.horizon_us))
+        self._listing = OutageListing(patience_us=max(PATIENT_US, staging.scenario.horizon_us))
         self._events, self._events_max = 0, EVENTS_MAX * self._listing.patience_us / PATIENT_US
-        self._findings = Findings(self._chain)
+        self._findings = OutageFindings(self._chain)
         self._latest_flow: Flow | None = None  # until a quick trial or a survey changes it
         self._candidates: set[NodeId] = set()  # those that may still turn out to lead
         self._attempted: set[State] = set()
@@ -113,11 +113,14 @@ class _Lister:
     def survey(self) -> bool:
         """Start the list with the single faults. Return whether their results stand."""
         listing, staging = self._listing, self._staging
-        listing.problem, pace = TOO_MUCH_WORK, Pace(listing.patience_us, least_us=self._wait_us)
+        listing.problem, pace = (
+            TOO_MUCH_WORK,
+            WatchPace(listing.patience_us, least_us=self._wait_us),
+        )
         light = staging.lightened(SURVEY_LOAD, max(pace.patience_us, pace.least_us))
         healthy, seen, candidates, voters = self._run(light, partial(survey, pace=pace))
         self._chain = OutageChain(staging.scenario, voters)
-        self._findings, self._candidates = Findings(self._chain), set(candidates)
+        self._findings, self._candidates = OutageFindings(self._chain), set(candidates)
         self._attempted, self._latest_flow = {state for state, _ in seen}, None
         self._other_share = healthy.late / healthy.requests
         is_lossy = may_lose_by_chance(staging.scenario, staging.deadline_us)
@@ -148,7 +151,7 @@ class _Lister:
             self._repeat_slowly(stalls) and self._repeat_slowly(self._never_held())
         )
 
-    def finished(self) -> Listing:
+    def finished(self) -> OutageListing:
         listing, chain = self._listing, self._chain
         if listing.problem:
             return listing
@@ -229,7 +232,7 @@ class _Lister:
         findings, listing = self._findings, self._listing
         kind = self._chain.shortfall(state.down), state.has_lost_leader, state.failed != state.down
         patience_us = max(QUICK_US, STALL_FACTOR / 2 * self._reaction_us)
-        pace = Pace(patience_us, listing.timers, self._wait_us)
+        pace = WatchPace(patience_us, listing.timers, self._wait_us)
         if self._is_noisy and findings.serves(state):
             pace = pace._replace(streak=NOISY_STREAK)
         self._attempted.add(state)
@@ -242,7 +245,7 @@ class _Lister:
             seen, watched = self._trial(state, pace._replace(patience_us=listing.patience_us))[-1]
         self._note(seen, watched)
 
-    def _trial(self, state: State, pace: Pace, *, is_slow: bool = False) -> Seen:
+    def _trial(self, state: State, pace: WatchPace, *, is_slow: bool = False) -> Seen:
         time_us = max(pace.patience_us, pace.least_us, STALL_FACTOR * self._timer_us)
         time_us = max(time_us, SLOW_US) if is_slow else time_us
         light = self._staging.lightened(max(TRIAL_LOAD, pace.streak), time_us)
@@ -288,7 +291,7 @@ class _Lister:
         """Give each state a slow trial. Return whether the results stand."""
         findings, listing = self._findings, self._listing
         for state in () if listing.is_hasty else states:
-            pace = Pace(listing.patience_us, listing.timers, self._wait_us, SLOW_STREAK)
+            pace = WatchPace(listing.patience_us, listing.timers, self._wait_us, SLOW_STREAK)
             trial = self._trial(state, pace, is_slow=True)
             first, _ = trial[0]
             # A fault that has stalled at once says nothing about those that are tolerated.
@@ -305,7 +308,9 @@ class _Lister:
         self._allow_for(slow.reaction_us)
         listing.is_hasty, listing.doubt = True, TOO_SLOW
         for wait_us in (one for one in WAITS_US if one >= self._wait_us):
-            _, watched = self._trial(state, Pace(listing.patience_us, listing.timers, wait_us))[-1]
+            _, watched = self._trial(
+                state, WatchPace(listing.patience_us, listing.timers, wait_us)
+            )[-1]
             if watched.serves == slow.serves:
                 self._wait_us = wait_us and WAIT_MARGIN * wait_us + QUICK_US
                 listing.is_hasty, listing.doubt = False, None

@@ -14,7 +14,7 @@ import msgspec
 from paxos_des.sim.link_words import join_names
 from paxos_des.sweep.long_run.chain import Flow, OutageChain, Situation, State
 from paxos_des.sweep.long_run.columns import NO_QUORUM, STALLED
-from paxos_des.sweep.long_run.watch import Watched
+from paxos_des.sweep.long_run.service_watch import Watched
 
 STANDARD_ERRORS = 3
 """The margin of a partial stall. It is wide because late requests come in bursts."""
@@ -39,7 +39,7 @@ class Lateness(NamedTuple):
     is_known: bool  # whether trials have shown if any request is served
 
 
-class Findings:
+class OutageFindings:
     """The results of the trials so far."""
 
     def __init__(self, chain: OutageChain) -> None:

@@ -41,7 +41,7 @@ type Act = Callable[["PlotDirector"], Wait | None]
 type Plot = tuple[Act, ...]
 
 
-class Row(NamedTuple):
+class CueRow(NamedTuple):
     """What happens at one kind of cue."""
 
     odds: tuple[int, ...]  # in how many of ten cases a type gets plots; each run draws one value
@@ -51,10 +51,10 @@ class Row(NamedTuple):
     favours_rare: bool = False  # each cue makes its type less likely, even if it begins no plot
 
 
-class Program(NamedTuple):
+class Repertoire(NamedTuple):
     """The part of a table that one run plays, as far as its scenario allows."""
 
-    rows: dict[CueKind, Row]  # each with one value for its odds
+    rows: dict[CueKind, CueRow]  # each with one value for its odds
     scripts: list[Plot]
     opening: Plot
     interruptions: tuple[int, ...]  # how many plots may be cut short before a decision
@@ -72,11 +72,11 @@ class PlotDirector(MessageDirector):
 
     # As in `Director`.
     __slots__ = (
-        "_has_sent_early", "_last_sent_us", "_program", "_servers", "_stops_messages", "cues",
+        "_has_sent_early", "_last_sent_us", "_repertoire", "_servers", "_stops_messages", "cues",
         "env", "old", "quorum", "while_us",
     )  # fmt: skip
 
-    def __init__(self, cluster: Cluster, plan: StepPlan, program: Program) -> None:
+    def __init__(self, cluster: Cluster, plan: StepPlan, repertoire: Repertoire) -> None:
         super().__init__(cluster, plan._replace(rules={}, faults=PLOTS_MAX))
         self.env, self.scenario, self.random = cluster.env, cluster.scenario, self._random
         self.injector, self.longest_us, self.lasts_us = (
@@ -85,8 +85,8 @@ class PlotDirector(MessageDirector):
         self.trip_us = ROUND_TRIP_DELAYS * median_us(self.scenario.delay)
         self.while_us = self.lasts_us[1] // WHILES_PER_FAULT
         self.quorum = BareQuorum(cluster, self.random, self.broadcasts)
-        self.old = OldMessages(self._gate, self.random, program.occasions, program.copied)
-        self.cues = Cues(cluster, self.lasts_us[1], program.watched, self._on_cue)
+        self.old = OldMessages(self._gate, self.random, repertoire.occasions, repertoire.copied)
+        self.cues = Cues(cluster, self.lasts_us[1], repertoire.watched, self._on_cue)
         self.cue = self.last_decision = Cue("decision", "")
         """Acts apply to the node of `cue`, which is their *subject*."""
         self.leader = (self.scenario.names_asked or ("",))[-1]  # the member that has replied last
@@ -94,24 +94,24 @@ class PlotDirector(MessageDirector):
         self.suspect = ""  # it stays in the next quorum
         self.secret: object = None  # a slot that only hidden nodes have learned
         self.decisions_due, self.decided_us = 1, -1
-        self._program, self._servers = program, frozenset(self._roles.servers)
-        self._stops_messages, self._has_sent_early = bool(program.lossy), False
+        self._repertoire, self._servers = repertoire, frozenset(self._roles.servers)
+        self._stops_messages, self._has_sent_early = bool(repertoire.lossy), False
         self._awaited: Callable[[Cue], bool] | None = None
-        self._openings = self.random.choice(program.interruptions)  # this many plots may begin
+        self._openings = self.random.choice(repertoire.interruptions)  # this many plots may begin
         self._is_acting = True
         self._offered: set[object] = set()  # since the last decision or plot
         self._chosen: dict[object, list[Plot]] = {}  # by type
         self._uses = Counter[object]()
         self._slots: set[object] = set()
         self._last_sent_us: dict[tuple[NodeId, type], int] = {}
-        self._script = self._play(program.opening)
-        if program.scripts:
+        self._script = self._play(repertoire.opening)
+        if repertoire.scripts:
             self.clients = ScriptedClients(cluster, self.random, self.quorum, self.resume)
             self.requests, self._script = self.clients.requests, self._play_scripts()
-        cluster.choices.messages_first_odds = 1 if program.scripts else MESSAGES_FIRST_ODDS
+        cluster.choices.messages_first_odds = 1 if repertoire.scripts else MESSAGES_FIRST_ODDS
         cluster.trace.observe(LearnEvent, self._on_learn)
         cluster.trace.observe(RecoveredEvent, self.resume)
-        if program.lossy or program.copied or "unsaved" in program.watched:
+        if repertoire.lossy or repertoire.copied or "unsaved" in repertoire.watched:
             self._gate.intercept(self._admits)
         self.env.call_at(plan.from_us, self.resume, None)
 
@@ -119,7 +119,7 @@ class PlotDirector(MessageDirector):
         super().break_cycles()
         self.cues.break_cycles()
         del self.env, self.injector, self.quorum, self.old, self.cues, self._script, self._awaited
-        if self._program.scripts:
+        if self._repertoire.scripts:
             del self.clients
 
     # From cues to plots.
@@ -132,13 +132,13 @@ class PlotDirector(MessageDirector):
         yield from self.wait(self.longest_us, self.has_decided)
         if not self.has_decided():  # the protocol may need more nodes than it has declared
             self.hide_only(set())
-        self.secret, self._openings = None, 1 + self.random.choice(self._program.interruptions)
+        self.secret, self._openings = None, 1 + self.random.choice(self._repertoire.interruptions)
         self._update_wanted()
         if not self._left:
             self._stop_at(self.env.now + 2 * self.trip_us)
 
     def _play_scripts(self) -> Wait:
-        for plot in self._program.scripts:
+        for plot in self._repertoire.scripts:
             if self._has_fault_left() and self.clients.requests_left >= SCRIPT_REQUESTS_MIN:
                 yield from self._act_out(plot)
         self._stop_at(self.env.now + 2 * self.trip_us)
@@ -152,7 +152,7 @@ class PlotDirector(MessageDirector):
             yield from act(self) or ()
 
     def _update_wanted(self) -> None:
-        rows = self._program.rows
+        rows = self._repertoire.rows
         if self._awaited:
             self.cues.wanted = ("proposal", "reminder", "question", "campaign")
         elif self._openings > 0 and not self._is_acting:
@@ -168,7 +168,7 @@ class PlotDirector(MessageDirector):
                 self.cue, self._awaited = cue, None
                 self.resume()
             return
-        key, row = (cue.kind, cue.types, cue.node), self._program.rows[cue.kind]
+        key, row = (cue.kind, cue.types, cue.node), self._repertoire.rows[cue.kind]
         is_hidden = cue.node in self.quorum.hidden and cue.kind != "campaign"
         is_premature = cue.kind == "novelty" and self.decided_us < 0  # everything is new at first
         if key in self._offered or is_hidden or is_premature or not self._has_fault_left():
@@ -185,7 +185,7 @@ class PlotDirector(MessageDirector):
             self.cue, self._script = cue, self._play(plot)
             self.resume()
 
-    def _plot_at(self, cue: Cue, row: Row) -> Plot:
+    def _plot_at(self, cue: Cue, row: CueRow) -> Plot:
         """Return the plot that begins at a cue, which may be empty. Deep bugs need the same trick
         several times, so a type keeps two of the plots for the whole run.
         """
@@ -226,20 +226,20 @@ class PlotDirector(MessageDirector):
         """Change to another bare quorum."""
         self.decisions_due, self.secret = 1, None
         suspect, self.suspect = self.suspect, ""
-        if self._program.may_hide:
+        if self._repertoire.may_hide:
             self.quorum.change(hiding, keeping or (suspect if suspect != hiding else ""))
             self._separate()
 
     def hide_only(self, nodes: set[NodeId]) -> None:
         self.decisions_due, self.secret = 1, None
-        self.quorum.hide(nodes if self._program.may_hide else set())
+        self.quorum.hide(nodes if self._repertoire.may_hide else set())
         self._separate()
 
     def _separate(self) -> None:
         self.end_faults("partition", "pause")
         self.old.age()
         hidden, members = tuple(sorted(self.quorum.hidden)), tuple(self.quorum.members)
-        if hidden and members and not self._program.lossy:
+        if hidden and members and not self._repertoire.lossy:
             apart = Fault(0, "partition", groups=(hidden, members))
             after_us = 0 if self._can_begin_now(apart) else BEGINS_AFTER_US
             self._add(apart, self.env.now + after_us, self.longest_us)
@@ -320,7 +320,7 @@ class PlotDirector(MessageDirector):
         if node in self.quorum.hidden:
             return "campaign"
         self.candidate = node
-        if self._program.scripts:
+        if self._repertoire.scripts:
             self.env.call_at(self.env.now, self.resume, None)
         return None
 
@@ -329,7 +329,7 @@ class PlotDirector(MessageDirector):
         if sender == receiver or receiver not in self._servers:
             return True
         if sender not in self._servers:
-            return not self._program.scripts or self._admits_request(envelope, receiver)
+            return not self._repertoire.scripts or self._admits_request(envelope, receiver)
         is_stopped = self._stops_messages and self.quorum.stops(envelope, receiver)
         if self._has_sent_early and not is_stopped:
             storage = self._cluster.machines[receiver].stable_storage
@@ -339,7 +339,7 @@ class PlotDirector(MessageDirector):
 
     def _admits_request(self, envelope: SendEvent, receiver: NodeId) -> bool:
         link = envelope.node, receiver
-        if link in self._program.lossy and self.clients.strays(*link):
+        if link in self._repertoire.lossy and self.clients.strays(*link):
             self._gate.keep(envelope, receiver, "lost")
             return False
         return True

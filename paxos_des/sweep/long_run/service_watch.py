@@ -30,7 +30,7 @@ class TimerLengths(NamedTuple):
     any_us: float = inf
 
 
-class Pace(NamedTuple):
+class WatchPace(NamedTuple):
     """How thoroughly to watch."""
 
     patience_us: float  # the least time without service for a stall
@@ -59,7 +59,7 @@ class Watched(NamedTuple):
         return 0 if self.lasting else self.last_late_us
 
 
-def watch(stage: OutageStage, pace: Pace, due_us: float = inf) -> Steps[Watched]:
+def watch_service(stage: OutageStage, pace: WatchPace, due_us: float = inf) -> Steps[Watched]:
     """Watch from the last failure or repair, but only until the next is due after `due_us`."""
     timers, lasting, timer_us = _Timers(stage), None, 0.0
     lengths = timers.look()
@@ -77,7 +77,7 @@ def watch(stage: OutageStage, pace: Pace, due_us: float = inf) -> Steps[Watched]
     return Watched(len(stage.deadlines), len(late_us), lasting or 0, *times_us, longest, timer_us)
 
 
-def _verdict(stage: OutageStage, pace: Pace, timer_us: float) -> float | None:
+def _verdict(stage: OutageStage, pace: WatchPace, timer_us: float) -> float | None:
     """Return the share of late requests from now on, or None if it is too early to tell."""
     deadlines, now_us = stage.deadlines, stage.env.now
     began_us = stage.changed_us + stage.deadline_us

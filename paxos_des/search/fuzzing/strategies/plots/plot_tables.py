@@ -8,24 +8,24 @@ from paxos_des.search.fuzzing.strategies.plots.acts import (
     check,
     crash,
     deafen,
-    decide,
     decider,
     delay_answers,
     doze,
     fell,
     follower,
-    freeze,
     hide,
-    isolate,
+    inform,
+    inform_of_answers,
+    inform_quorum,
     keep,
     lead,
     linger,
     lose,
     outlast,
     pause,
+    probe,
     promote,
     proposer,
-    read,
     relay,
     replace,
     rest,
@@ -33,64 +33,64 @@ from paxos_des.search.fuzzing.strategies.plots.acts import (
     restart_witnesses,
     reunite,
     revive,
+    seclude,
     serve,
+    settle,
     standby,
-    tell,
-    tell_answers,
-    tell_quorum,
+    suspend,
+    tempt,
     withhold,
     witness,
     work,
-    write,
 )
 from paxos_des.search.fuzzing.strategies.plots.cues import CueKind
-from paxos_des.search.fuzzing.strategies.plots.director import Act, Plot, Row
 from paxos_des.search.fuzzing.strategies.plots.old_messages import Occasions
+from paxos_des.search.fuzzing.strategies.plots.plot_director import Act, CueRow, Plot
 from paxos_des.search.fuzzing.strategies.step_faults import QUICK, SLOW, Pace
 
 
-class Table(NamedTuple):
+class PlotTable(NamedTuple):
     """Each run uses only a part of its table, because one trick can mask another (Groce et al.,
     *Swarm Testing*, ISSTA 2012).
     """
 
-    rows: dict[CueKind, Row] = {}  # noqa: RUF012 - never changed
+    rows: dict[CueKind, CueRow] = {}  # noqa: RUF012 - never changed
     scripts: tuple[Plot, ...] = ()  # for half of the runs, if the table also has rows
     openings: tuple[Plot, ...] = ((),)
-    interruptions: tuple[tuple[int, ...], ...] = ((0,),)  # see `Program`
+    interruptions: tuple[tuple[int, ...], ...] = ((0,),)  # see `Repertoire`
     occasions: Occasions | None = Occasions()  # None: partitions hide the nodes
     optional: tuple[Act, ...] = ()  # some runs do without each
     pace: Pace = Pace(requests_per_client=(4, 8), span=8)
 
 
 # fmt: off
-_LEADS: Plot = (crash, lead, decide, decide)  # only a read shows a wrong checkpoint
-_TESTED: Plot = (decide, decider, hide, decide, reunite)  # the others must recover that decision
+_LEADS: Plot = (crash, lead, settle, settle)  # only a read shows a wrong checkpoint
+_TESTED: Plot = (settle, decider, hide, settle, reunite)  # the others must recover that decision
 _FORGETS = ((crash, witness), (crash, witness), (crash,), _LEADS)
 _HIDES = (*[(hide,)] * 3, (hide, restart_witnesses), (hide, crash))
 _SPLITS = (
     *_HIDES, *[(lead,)] * 3, (lose,), (withhold, crash, lead), (crash, witness), (pause, *_LEADS),
 )
-_ANSWERS = Row((0, 5, 8), (*_FORGETS[1:], (crash,), (witness,), (hide,), (lose,)))
+_ANSWERS = CueRow((0, 5, 8), (*_FORGETS[1:], (crash,), (witness,), (hide,), (lose,)))
 
-TAKEOVERS = Table(
+TAKEOVERS = PlotTable(
     rows={
-        "decision": Row((4, 9, 9), (
+        "decision": CueRow((4, 9, 9), (
             *_HIDES, (hide,), (reunite,), _LEADS, *[(follower, crash, witness)] * 3,
         )),
-        "proposal": Row((0, 5, 9), _SPLITS),
-        "reminder": Row((0, 0, 4), _SPLITS),
+        "proposal": CueRow((0, 5, 9), _SPLITS),
+        "reminder": CueRow((0, 0, 4), _SPLITS),
         "answer": _ANSWERS,
         "question": _ANSWERS,
-        "campaign": Row((0, 0, 5), ((witness,),)),
-        "novelty": Row((0, 5), ((witness,), (crash, witness))),
-        "write": Row((0, 0, 4), _FORGETS),
-        "between writes": Row((0, 0, 7), _FORGETS),
-        "unsaved": Row((0, 10, 10), ((crash, witness),), one_in=1, is_urgent=True),
-        "task": Row((0, 5, 5), (
+        "campaign": CueRow((0, 0, 5), ((witness,),)),
+        "novelty": CueRow((0, 5), ((witness,), (crash, witness))),
+        "write": CueRow((0, 0, 4), _FORGETS),
+        "between writes": CueRow((0, 0, 7), _FORGETS),
+        "unsaved": CueRow((0, 10, 10), ((crash, witness),), one_in=1, is_urgent=True),
+        "task": CueRow((0, 5, 5), (
             (pause,), (pause, crash, witness), (pause, *_LEADS),
-            (keep, doze, decide, *_LEADS),
-            (keep, doze, decide, crash, witness),
+            (keep, doze, settle, *_LEADS),
+            (keep, doze, settle, crash, witness),
         ), one_in=1, is_urgent=True, favours_rare=True),
     },
     openings=((witness,), (witness,), (witness,), ()),
@@ -100,10 +100,10 @@ TAKEOVERS = Table(
 )
 """A mixture of most tricks, for the bugs that no other table foresees."""
 
-_BLACKOUTS = Row((5, 5, 8), ((hide,), (hide,), (hide,), (hide, restart_others)), one_in=1)
-HELD_MESSAGES = Table(
+_BLACKOUTS = CueRow((5, 5, 8), ((hide,), (hide,), (hide,), (hide, restart_others)), one_in=1)
+HELD_MESSAGES = PlotTable(
     rows={
-        "decision": Row((10,), ((hide, decide), (hide, decide), (hide, restart_others, decide))),
+        "decision": CueRow((10,), ((hide, settle), (hide, settle), (hide, restart_others, settle))),
         "proposal": _BLACKOUTS,
         "reminder": _BLACKOUTS._replace(odds=(0, 5, 8)),
     },
@@ -113,11 +113,11 @@ HELD_MESSAGES = Table(
 )
 """If a node has learned a slot too early, the others choose another value without it."""
 
-SHIFTING_QUORUMS = Table(
+SHIFTING_QUORUMS = PlotTable(
     rows={
-        "decision": Row((10,), ((hide,),)),
-        "proposal": Row((10,), (
-            (hide, proposer, lead, decide, decider, hide, decide), (hide, crash),
+        "decision": CueRow((10,), ((hide,),)),
+        "proposal": CueRow((10,), (
+            (hide, proposer, lead, settle, decider, hide, settle), (hide, crash),
             (hide, proposer, restart_others), (hide, restart_witnesses),
         ), one_in=1),
     },
@@ -128,79 +128,79 @@ SHIFTING_QUORUMS = Table(
 )
 """A proposal goes to nodes that have made no promise, and overtakes a rival's older proposal."""
 
-SPLIT_WRITES = Table(
-    rows={"between writes": Row((6, 10), ((crash,),), is_urgent=True)},
+SPLIT_WRITES = PlotTable(
+    rows={"between writes": CueRow((6, 10), ((crash,),), is_urgent=True)},
     occasions=None,
     pace=QUICK,
 )
 """A crash at a random time never separates the writes that share an fsync."""
 
-LAGGING_SPLITS = Table(
+LAGGING_SPLITS = PlotTable(
     rows={
-        "decision": Row((10,), (
-            (keep,), (keep, decide), (keep, decide, decide), (hide,), (hide,), (reunite,),
+        "decision": CueRow((10,), (
+            (keep,), (keep, settle), (keep, settle, settle), (hide,), (hide,), (reunite,),
         )),
-        "between writes": Row((8,), ((crash,),), one_in=1, is_urgent=True),
+        "between writes": CueRow((8,), ((crash,),), one_in=1, is_urgent=True),
     },
     occasions=None,
 )
 """A node that is up to date loses little in such a crash, unlike one that is catching up."""
 
-EARLY_SENDS = Table(
+EARLY_SENDS = PlotTable(
     rows={
-        "decision": Row((0, 7), ((hide,), (keep,))),
-        "unsaved": Row((5,), ((crash, witness), (crash, witness), (crash,)), 1, is_urgent=True),
+        "decision": CueRow((0, 7), ((hide,), (keep,))),
+        "unsaved": CueRow((5,), ((crash, witness), (crash, witness), (crash,)), 1, is_urgent=True),
     },
     openings=((keep,), (keep,), ()),
     pace=QUICK,
 )
 """A lost write shows only if some node has also missed the message that overtook it."""
 
-_OUTAGES = ((hide, outlast), (hide, outlast), (keep, outlast), (freeze, outlast),
+_OUTAGES = ((hide, outlast), (hide, outlast), (keep, outlast), (suspend, outlast),
             (hide, restart_others, outlast))
-SLOW_FAULTS = Table(
-    rows={"decision": Row((7,), _OUTAGES), "reminder": Row((0, 5), _OUTAGES)},
+SLOW_FAULTS = PlotTable(
+    rows={"decision": CueRow((7,), _OUTAGES), "reminder": CueRow((0, 5), _OUTAGES)},
     interruptions=((0, 1),),
     occasions=None,
     pace=SLOW,
 )
 """A lease runs out, or a silent member is removed, while there are still requests to come."""
 
-STALE_MESSAGES = Table(
-    rows={"campaign": Row((10,), (
-        (lose, crash, relay, decide, decide, reunite, decide, decide, keep),
-        *[(lose, crash, relay, crash, relay, decide, decide, reunite, decide, decide, keep)] * 3,
+STALE_MESSAGES = PlotTable(
+    rows={"campaign": CueRow((10,), (
+        (lose, crash, relay, settle, settle, reunite, settle, settle, keep),
+        *[(lose, crash, relay, crash, relay, settle, settle, reunite, settle, settle, keep)] * 3,
     ), one_in=1)},
-    openings=((decide, decider, keep),),
+    openings=((settle, decider, keep),),
     interruptions=((1,),),
     pace=SLOW._replace(stretches=(2,)),
 )
 """A message arrives after its sender has crashed, and has recovered an older state from its peers.
 """
 
-COMEBACKS = Table(
+COMEBACKS = PlotTable(
     rows={
-        "decision": Row((0, 8, 8), (
+        "decision": CueRow((0, 8, 8), (
             *[(proposer, withhold, crash, lead, *_TESTED)] * 3,
             *[(proposer, pause, *_LEADS, *_TESTED)] * 2,
         )),
-        "write": Row((5,), ((crash, lead, *_TESTED), (*_LEADS, *_TESTED)), one_in=3),
+        "write": CueRow((5,), ((crash, lead, *_TESTED), (*_LEADS, *_TESTED)), one_in=3),
     },
     pace=Pace(requests_per_client=(8,), span=8),
 )
 """A node is stopped at an awkward moment, and then every quorum needs it."""
 
-_ASKERS = Row((5,), (
-    (hide, fell, decide, revive, lead), (crash, witness), (hide, crash, lead),
-    (keep, crash, decide, decide, crash, witness),
+_ASKERS = CueRow((5,), (
+    (hide, fell, settle, revive, lead), (crash, witness), (hide, crash, lead),
+    (keep, crash, settle, settle, crash, witness),
 ))
-OLD_ANSWERS = Table(
+OLD_ANSWERS = PlotTable(
     rows={"proposal": _ASKERS, "reminder": _ASKERS, "question": _ASKERS, "decision": _ASKERS},
     scripts=(
-        (serve, crash, read, isolate, replace, crash, read, reunite),
-        (serve, standby, crash, read, isolate, replace, crash, read, reunite),
-        (serve, isolate, fell, replace, revive, linger, read, reunite),
-        (serve, standby, write, proposer, isolate, fell, replace, revive, read, reunite),
+        (serve, crash, probe, seclude, replace, crash, probe, reunite),
+        (serve, standby, crash, probe, seclude, replace, crash, probe, reunite),
+        (serve, seclude, fell, replace, revive, linger, probe, reunite),
+        (serve, standby, tempt, proposer, seclude, fell, replace, revive, probe, reunite),
     ),
     openings=((keep,), ()),
     interruptions=((0, 1),),
@@ -209,28 +209,28 @@ OLD_ANSWERS = Table(
 """A restarted node takes an old answer for the answer to a new question."""
 
 _DEPOSALS = (
-    *[(linger, freeze, replace, read)] * 2,
-    (linger, deafen, replace, tell_answers, read),
-    *[(delay_answers, replace, read)] * 2,
-    (hide, write, replace, linger, tell, linger, read),
-    (hide, write, replace, linger, tell, linger, read),
-    (isolate, replace, read),
-    (isolate, restart_others, replace, read),
-    (hide, write, replace, crash, tell_quorum, read),
-    *[(await_rival, restart_others, hide, tell_quorum, replace, read)] * 2,
-    *[(announcer, lose, linger, linger, isolate, tell_quorum, replace, read)] * 2,
+    *[(linger, suspend, replace, probe)] * 2,
+    (linger, deafen, replace, inform_of_answers, probe),
+    *[(delay_answers, replace, probe)] * 2,
+    (hide, tempt, replace, linger, inform, linger, probe),
+    (hide, tempt, replace, linger, inform, linger, probe),
+    (seclude, replace, probe),
+    (seclude, restart_others, replace, probe),
+    (hide, tempt, replace, crash, inform_quorum, probe),
+    *[(await_rival, restart_others, hide, inform_quorum, replace, probe)] * 2,
+    *[(announcer, lose, linger, linger, seclude, inform_quorum, replace, probe)] * 2,
 )
-DEPOSED_LEADERS = Table(
+DEPOSED_LEADERS = PlotTable(
     scripts=tuple((serve, *plot, reunite, linger, check) for plot in _DEPOSALS),
 )
 """A leader is replaced without its knowledge, and then acts on what it still believes."""
 
 _MISSED: Plot = (work, work, rest, check, check, rest)
 _TAKES_OVER: Plot = (rest, promote, check, check, reunite)
-CATCH_UPS = Table(
+CATCH_UPS = PlotTable(
     scripts=(
         *[(serve, work, linger, standby, fell, *_MISSED, revive, *_TAKES_OVER)] * 3,
-        (serve, work, linger, standby, isolate, *_MISSED, reunite, *_TAKES_OVER),
+        (serve, work, linger, standby, seclude, *_MISSED, reunite, *_TAKES_OVER),
     ),
     occasions=Occasions(),
 )
