@@ -127,8 +127,8 @@ AIMED_BUGS = {
         examples=200, in_ci=True,
     ),
     "torn backup": AimedBug(
-        classes(small_bugs.TornBackup, small_bugs.Backup), "lagging splits", 20, 200, THRICE,
-        failures=3, in_ci=True,
+        classes(small_bugs.TornBackup, small_bugs.Backup, liveness_deadline="none"),
+        "lagging splits", 20, 200, THRICE, failures=3, in_ci=True,
     ),
 
     "early vote": AimedBug(

@@ -60,6 +60,7 @@ class Repertoire(NamedTuple):
     interruptions: tuple[int, ...]  # how many plots may be cut short before a decision
     occasions: Occasions
     watched: set[CueKind]  # the cues that its rows and acts need
+    least_kept: int  # of a handler's writes, in a crash between them
     may_hide: bool
     lossy: Collection[Link]  # if there are none, partitions hide the nodes
     copied: Collection[Link]
@@ -286,7 +287,8 @@ class PlotDirector(MessageDirector):
 
     def _on_later_write(self, node: NodeId, writes: list[Write]) -> None:
         super()._on_later_write(node, writes)
-        self.cues.on_later_write(node, writes)
+        if len(writes) > self._repertoire.least_kept:
+            self.cues.on_later_write(node, writes)
 
     def _on_step(self, step: SendStep) -> None:
         super()._on_step(step)

@@ -129,9 +129,7 @@ def run_plots(table: PlotTable, search: StepFaults, seed: int) -> ShortRun:
     if search.has_early_sends and "unsaved" in table.rows and random.happens(SLOW_DISK_ODDS):
         keys |= _slow_disks(search.scenario)
     plan = search.plan(random, table.pace, longest_us)
-    direct = partial(
-        PlotDirector, plan=plan, repertoire=_repertoire(table, search.scenario, random)
-    )
+    direct = partial(PlotDirector, plan=plan, repertoire=_repertoire(table, search, random))
     return search.run(search.variants.scenario_with(keys), direct, seed)
 
 
@@ -142,14 +140,13 @@ def _run_scripts(table: PlotTable, search: StepFaults, random: Random, seed: int
     plan = search.plan(random, table.pace, longest_us)._replace(
         from_us=nemesis.from_us, open_until_us=nemesis.until_us, end_us=nemesis.until_us
     )
-    direct = partial(
-        PlotDirector, plan=plan, repertoire=_repertoire(table, search.scenario, random)
-    )
+    direct = partial(PlotDirector, plan=plan, repertoire=_repertoire(table, search, random))
     return search.run(scripted, direct, seed)
 
 
-def _repertoire(table: PlotTable, scenario: Scenario, random: Random) -> Repertoire:
+def _repertoire(table: PlotTable, search: StepFaults, random: Random) -> Repertoire:
     """Draw the part of a table that one run plays."""
+    scenario = search.scenario
     tricks, barred = allowed_tricks(scenario), set[Act]()
     for name, trick in TRICKS.items():
         barred.update(() if name in tricks else trick.acts)
@@ -172,6 +169,7 @@ def _repertoire(table: PlotTable, scenario: Scenario, random: Random) -> Reperto
         interruptions if scenario.total_requests else SELF_DRIVEN_INTERRUPTIONS,
         table.occasions or Occasions(),
         watched,
+        least_kept=1 + random.randrange(search.most_writes - 1) if table.aims_at_writes else 1,
         may_hide="partitions" in tricks,
         lossy=lossy_links(scenario) if stops_messages else (),
         copied=copied_links(scenario) if table.occasions is not None else (),

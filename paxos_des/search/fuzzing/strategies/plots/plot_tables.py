@@ -60,6 +60,7 @@ class PlotTable(NamedTuple):
     interruptions: tuple[tuple[int, ...], ...] = ((0,),)  # see `Repertoire`
     occasions: Occasions | None = Occasions()  # None: partitions hide the nodes
     optional: tuple[Act, ...] = ()  # some runs do without each
+    aims_at_writes: bool = False  # or a handler's first writes would mask its later ones
     pace: Pace = Pace(requests_per_client=(4, 8), span=8)
 
 
@@ -129,7 +130,8 @@ SHIFTING_QUORUMS = PlotTable(
 """A proposal goes to nodes that have made no promise, and overtakes a rival's older proposal."""
 
 SPLIT_WRITES = PlotTable(
-    rows={"between writes": CueRow((6, 10), ((crash,),), is_urgent=True)},
+    rows={"between writes": CueRow((6, 10), ((crash,),), one_in=1, is_urgent=True)},
+    aims_at_writes=True,
     occasions=None,
     pace=QUICK,
 )
