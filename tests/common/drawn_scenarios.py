@@ -74,6 +74,7 @@ def scenarios(draw: st.DrawFn) -> Scenario:
         }
     if acceptors % 4 == 0 and not scale.is_live:
         keys["client_retries"] = "off"
+        keys["given_up"] = draw(st.sampled_from(["counted", "replaced"]))
     keys |= draw(_loads(keys, scale))
     scenario = Scenario(**keys)
     return scenario.replace(**draw(_keys_with_names(scenario, scale)))
