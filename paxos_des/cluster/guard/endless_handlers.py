@@ -1,6 +1,5 @@
 """Tells from samples of a thread's call stack that a handler does not return."""
 
-import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -11,6 +10,7 @@ from paxos_des.cluster.guard.frames import loop_line, users_frames
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.code_caches import ON_CODE_CHANGE
+from paxos_des.support.debugger import is_debugged
 from paxos_des.support.signals import package_of
 
 SAMPLES_MIN = 5
@@ -119,13 +119,7 @@ class HandlerTimer:
 
 def _is_excused(stack: Sequence[FrameType]) -> bool:
     """Return whether the time goes to a debugger, or to an import."""
-    if sys.monitoring.get_tool(sys.monitoring.DEBUGGER_ID):
-        return True
-    # Jupyter imports pydevd, the debugger of PyCharm and VS Code, even if nobody uses it.
-    attached = getattr(sys.modules.get("pydevd"), "get_global_debugger", None)
-    if attached is not None and attached() is not None:
-        return True
-    return any(
+    return is_debugged() or any(
         package_of(frame) in ("bdb", "importlib")
         or program_hooks().prepares_import(frame)
         or getattr(frame.f_trace, "__module__", "") == "bdb"

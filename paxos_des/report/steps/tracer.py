@@ -184,8 +184,8 @@ class CodeTracer:
 
     def _enter(self, frame: FrameType) -> Any:
         code, caller = frame.f_code, self._stack[-1] if self._stack else None
-        if caller is None and code.co_name.startswith("__") and not _has_node(frame):
-            return self._hide(frame)  # the simulator copies or compares a value
+        if caller is None and is_called_by_simulator(frame):
+            return self._hide(frame)
         function = self._code.function(frame)
         if function is None:
             if _has_node(frame):  # and it is no method that `dataclass` has generated
@@ -362,6 +362,11 @@ class CodeTracer:
         for running in self._stack:
             running.frame.f_trace = None
         self._stack.clear()
+
+
+def is_called_by_simulator(frame: FrameType) -> bool:
+    """Return whether a step's outermost frame only serves to copy or compare a value."""
+    return frame.f_code.co_name.startswith("__") and not _has_node(frame)
 
 
 def _has_node(frame: FrameType) -> bool:

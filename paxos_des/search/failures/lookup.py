@@ -12,6 +12,7 @@ from paxos_des.errors import FailureError, describe_input, mismatch
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.scenario import Scenario, built_in_bug, built_in_bugs, with_keywords
 from paxos_des.search.failures.failure import Failure, note_on_checks, replay_schedule
+from paxos_des.search.failures.searched import note_on_lasts
 from paxos_des.search.failures.tokens import failure_of, is_token
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Recording
@@ -94,6 +95,7 @@ def _of_run(run: Run) -> Failure:
     if run.first_violation is None:
         raise FailureError(mismatch("failure", "a failed Run", f"one that is {run.verdict}"))
     found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run._selected)
+    found |= note_on_lasts(run.scenario)
     failure = Failure.of(run.scenario, run.schedule, run.first_violation.check, found)
     if failure is None:
         message = "failure: the schedule of this Run alone does not reproduce its violation"

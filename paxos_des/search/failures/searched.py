@@ -22,7 +22,16 @@ GIVEN_KEYS = "given keys"
 """In `found`, the same after another search of `fuzz`, or a test that has scaled its times."""
 TIME_SCALE = "time scale"
 """In `found`, the two factors by which such a test has scaled them."""
+FIRST_SEED = "first seed"
+"""In `found`, the seed at which `fuzz` began, unless that is 0."""
+LASTS = "nemesis.lasts"
+"""In `found`, after a sweep or `run`: "default" if the user has not set that key."""
 _SCALE_LIMIT = 1e6
+
+
+def note_on_lasts(scenario: Scenario) -> dict[str, Any]:
+    is_default = scenario.nemesis is not None and not scenario.sets_nemesis("lasts")
+    return {LASTS: "default"} if is_default else {}
 
 
 def note_on_scale(scenario: Scenario, found: Mapping[str, Any]) -> dict[str, Any]:

@@ -7,12 +7,15 @@ hide its bug at those times, so the protocol is measured again:
 - The example of a test keeps its scenario, with the times at today's scale.
 - Other strategies, sweeps, `run` and `explore` scale nothing, so their scenario stays as it is.
 
-If `fuzz` did not find the failure, its search is the plain runs of that scenario.
+If `fuzz` did not find the failure, its search is the plain runs of that scenario. After a
+sweep or `run`, they also play its timed faults more slowly.
 """
 
 import re
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from math import inf
 
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.overrides import fault_of
@@ -22,7 +25,9 @@ from paxos_des.search.failures.failure import Failure, checks_for_fix
 from paxos_des.search.failures.searched import (
     BEFORE_VARYING,
     DEFAULT_SEARCH,
+    FIRST_SEED,
     GIVEN_KEYS,
+    LASTS,
     noted_scale,
 )
 from paxos_des.search.failures.similar_runs import as_searched
@@ -43,6 +48,14 @@ def is_from_fuzz(failure: Failure) -> bool:
     return str(failure.found.get("strategy")) in STRATEGIES or DEFAULT_SEARCH in failure.found
 
 
+def seeds_until_found(failure: Failure) -> range:
+    """Return the seeds that `fuzz` needed. The seed of a single run or a sweep is no such count."""
+    first, seed = failure.found.get(FIRST_SEED, 0), failure.found.get("seed")
+    if type(first) is int and type(seed) is int and is_from_fuzz(failure):
+        return range(first, seed + 1) if 0 <= seed - first < sys.maxsize else range(0)
+    return range(0)
+
+
 def searches_of(failure: Failure, *, checks_progress: bool) -> Iterator[FuzzConfig]:
     """Yield the search of a failure, and then a plain one, in case that cannot run the fix."""
     scenario = searched_scenario(failure)
@@ -59,7 +72,20 @@ def searches_of(failure: Failure, *, checks_progress: bool) -> Iterator[FuzzConf
         yield FuzzConfig(scenario=scenario, strategy=strategy, checks=checks)
     elif (scale := noted_scale(failure)) is not None:
         scenario = at_scale(scenario._draft(_applied_scale=scale))
+    elif _has_script_to_slow(failure, scenario):
+        nemesis = None if LASTS in failure.found else scenario.nemesis
+        longest_us = inf if nemesis is None else nemesis.lasts_us[1]
+        yield FuzzConfig(
+            scenario=scenario, strategy=PLAIN, checks=checks, longest_fault_us=longest_us
+        )
     yield FuzzConfig(scenario=scenario, strategy=PLAIN, checks=checks)
+
+
+def _has_script_to_slow(failure: Failure, scenario: Scenario) -> bool:
+    """Return whether a sweep or `run` has found a safety violation with timed faults."""
+    if failure.found.get("strategy", "sweep") != "sweep" or is_final_check(scenario, failure.check):
+        return False
+    return bool(scenario.faults or (scenario.has_timed_failures and scenario.may_fail_nodes))
 
 
 def searched_scenario(failure: Failure) -> Scenario:

@@ -1,7 +1,7 @@
-"""Remembers which seeds of a search have passed, so that its failures share that work.
+"""Remembers the result of each seed of a search, so that its failures share that work.
 
-Only passes are shared. Each replay repeats a failing seed itself, and reads only as many seeds as
-it would have run, so a verdict does not depend on the order of the replays.
+Each replay repeats a failing seed itself, and reads only as many seeds as it would have run, so a
+verdict does not depend on the order of the replays.
 """
 
 import os
@@ -20,13 +20,15 @@ SEARCHES_MAX = 32
 
 
 class SeedResult(NamedTuple):
-    """What a replay needs to know of a seed whose run it does not have to look at."""
+    """What a replay needs to know of a seed, unless it has to repeat its run."""
 
     events: int
     reached: frozenset[str]
     diagnostics: tuple[Diagnostic, ...]
     has_met_deadline: bool
-    missed: str | None = None  # a deadline of the user's, which matters only to its own failures
+    violated: str | None  # the check
+    is_stall: bool  # it has missed a deadline that the search has added
+    is_runaway: bool
 
 
 type Shared = dict[str, dict[int, SeedResult]]
@@ -58,6 +60,7 @@ def _key_of(search: FuzzConfig) -> str | None:
     environment = {name: one for name, one in os.environ.items() if name != "PYTEST_CURRENT_TEST"}
     parts = (
         (search.strategy, search.is_default, search.checks),
+        (search.first_seed, search.longest_fault_us),
         (scenario.to_full_dict(), sorted(scenario.given_keys)),
         (code.digest, packages, _data_in(folders, scenario.protocol)),
         (Path.cwd(), sorted(environment.items()), sorted(current_reporter().policy.ignored)),
