@@ -72,7 +72,8 @@ nav:
   - About:
       - Limits and alternatives: limits.md
       - Performance: performance.md
-      - Formats and compatibility: formats.md
+      - What is stable: stability.md
+      - File formats: formats.md
       - Files from earlier releases: reference/old-files.md
       - Architecture: architecture.md
       - Changelog: CHANGELOG.md

@@ -82,7 +82,7 @@ def loop_in_a_shell(file, start=("-P", "-m", "paxos_des"), jobs=1):
     if jobs > 1:  # a search finds this bug before its workers start
         assert "worker" not in python(*start, "fuzz", file, "--seeds=300", "--jobs=2", code=0)
     replay = printed_command("replay", printed, start=("-c", QUICK_MAIN))
-    assert "searching other runs" in python(*replay, code=0)
+    assert "Searching other runs" in python(*replay, code=0)
     python("-P", "-c", QUICK_PYTEST, "found", code=0)
 
 

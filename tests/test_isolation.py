@@ -101,9 +101,7 @@ def test_exempt(): [burn().communicate(b"\\n") for _ in range(2)]
 @pytest.mark.parametrize(("option", "code"), [("--budget", 1), ("--jobs=1", 0)])
 def test_the_cases_and_workers_of_a_function_share_its_budget(run_pytest, tmp_path, option, code):
     (tmp_path / "test_costly.py").write_text(COSTLY)
-    (tmp_path / "conftest.py").write_text(
-        "import costs; costs.BUDGET_S, costs.GATE_FACTOR = 0.15, 99"
-    )
+    (tmp_path / "conftest.py").write_text("import costs; costs.BUDGET_S = 0.15")
 
     done = run_pytest(option, "test_costly.py")
 

@@ -44,12 +44,6 @@ class LogStates:
                 return True
         return False
 
-    def allows_no_effect(self, answer: Answer, start: int, end: int) -> bool:
-        """Like `may_change_nothing`, but the model must accept the request in that state."""
-        first, last = bisect(self._indexes, start), bisect(self._indexes, end)
-        outcomes = (_outcomes(self._model, one, answer) for one in self._states[first : last + 1])
-        return any(same_value(one, before) for _, before, afters, _ in outcomes for one in afters)
-
     def only_initialises(self, answer: Answer, start: int) -> bool:
         """Return whether a request began before the first entry, and the first entries cannot tell
         that it has run. A `pop` may turn the first state, None, into an empty queue.

@@ -17,6 +17,7 @@ from paxos_des.support.diagnostics import Policy, current_reporter
 from paxos_des.support.garbage import importing
 lazy from paxos_des.cli.console import only_data
 lazy from paxos_des.cli.outputs import checked_files
+lazy from paxos_des.scenario.project_layout import package_file
 lazy from paxos_des.scenario.protocol_name import protocol_name
 lazy from paxos_des.scenario.protocols import import_plugins
 
@@ -58,7 +59,7 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
 def _name_protocol(command: str, params: dict[str, Any]) -> None:
     """Take a Python file in place of a scenario for `--protocol`, and add the class of a file."""
     for key in ("scenario", "plan"):
-        given = str(params.get(key))
+        given = package_file(str(params.get(key)))
         is_class = _CLASS_IN_MODULE.fullmatch(given) and not lexists(given)
         if is_class or _PYTHON_FILE.search(given):
             if params["protocol"] is not None:

@@ -6,8 +6,6 @@ from typing import NamedTuple
 
 from paxos_des.cli.files import scenario_of, words_of_scenario
 from paxos_des.errors import InputError
-from paxos_des.scenario.acceptor_counts import counted_group
-from paxos_des.scenario.protocol_change import SWEPT_PRESET, implied_counts
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.unserved_clients import keys_that_decline
 from paxos_des.search.failures.shell_commands import scenario_words, setting_text
@@ -66,21 +64,11 @@ def _completed(written: Written, scenario: Scenario) -> list[str] | None:
         repeated = scenario_of(written.start, settings, protocol)
         found = _settings_of(repeated)
         if found == wanted:
-            settings = _stated_size(written.start, repeated) + settings
             words = words_of_scenario(written.start, (), protocol, scenario)
             return words + [word for one in settings for word in ("--set", one)]
         missing = {key: values[key] for key in wanted if found.get(key) != wanted[key]}
         written = written.changed(missing)
     return None
-
-
-def _stated_size(start: str, scenario: Scenario) -> list[str]:
-    """Return the setting without which `run` would advise the node counts of the default preset."""
-    if start != SWEPT_PRESET or not implied_counts(Scenario.named(start), scenario):
-        return []
-    if len(scenario.groups) > 1 and (group := counted_group(scenario.groups, "acceptors")):
-        return [setting_text("acceptors", len(scenario.groups[group]))]
-    return [setting_text("nodes", scenario.to_dict()["nodes"])]
 
 
 def _settings_of(scenario: Scenario) -> dict[str, str]:

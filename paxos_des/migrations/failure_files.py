@@ -9,7 +9,6 @@ from paxos_des.migrations.rule_versions import NEEDS_EARLY_RETRIES, rules_of, wi
 from paxos_des.migrations.saved_clients import EARLY_RETRY_US
 
 _VERSION_OF_0_14 = 6
-_VERSION_OF_0_16 = 8
 _LAST_WITH_EARLY_RETRIES = 5
 _FIRST_WITH_SAFETY_ALONE = 8
 """Earlier versions noted `safety` with or without `liveness`, and always required progress."""
@@ -26,21 +25,12 @@ def migrate_failure(document: Mapping[str, Any], where: str) -> Mapping[str, Any
         document = translate_failure(document, where)
     if document.get("version") == _VERSION_OF_0_14:
         document = {**document, "scenario": with_saved_start(document["scenario"], "0.14.0")}
-    if _is_old_lost_write(document):
-        message = document["violation"]["what"] or "a write was lost"  # a token may omit it
-        document = {**document, "scenario": {**document["scenario"], "saved_write": message}}
     found, version = _without_baselines(document["found"]), document.get("version")
     is_recent = isinstance(version, int) and version >= _FIRST_WITH_SAFETY_ALONE
     if found.get("checks") == "safety" and not is_recent:
         found.setdefault("progress", "needed")
     document = {**document, "found": found}
     return {key: value for key, value in document.items() if key != "core"}
-
-
-def _is_old_lost_write(document: Mapping[str, Any]) -> bool:
-    version = document.get("version")
-    is_old = isinstance(version, int) and version <= _VERSION_OF_0_16
-    return is_old and document["violation"]["check"] == "lost-write"
 
 
 def _without_baselines(found: Mapping[str, Any]) -> dict[str, Any]:

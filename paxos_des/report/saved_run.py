@@ -18,6 +18,7 @@ from paxos_des.cluster.run import Run
 from paxos_des.search.failures.edits import with_code
 from paxos_des.search.failures.failure import Failure, note_on_checks, with_order
 from paxos_des.search.failures.saved_scenario import protocol_for
+from paxos_des.search.failures.searched import note_on_lasts
 from paxos_des.search.failures.size_limits import check_size
 from paxos_des.support.file_formats import BYTES_MAX
 from paxos_des.support.files import (
@@ -58,6 +59,7 @@ def _failure_of(run: Run, where: str) -> Failure:
         reject_file(where, f"{problem}. To reproduce it, call {run!r}")
     check_size(run.scenario, where)
     found = ({} if run.seed is None else {"seed": run.seed}) | note_on_checks(run._selected)
+    found |= note_on_lasts(run.scenario)
     others = []
     for violation in run._violations:
         failure = Failure.of(run.scenario, run.schedule, violation.check, found)

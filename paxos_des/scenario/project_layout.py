@@ -1,5 +1,6 @@
 """Finds a file's package and project, and the file of a module, without running them."""
 
+import re
 import sys
 from importlib.machinery import PathFinder
 from importlib.util import find_spec
@@ -49,6 +50,13 @@ def root_of(name: str, file: Path) -> Path:
 def module_root(file: str, package: str | None) -> Path:
     """Return the same for a module's `__file__` and `__package__`, whatever it is called now."""
     return Path(file).resolve().parents[: package.count(".") + 2 if package else 1][-1]
+
+
+def package_file(name: str) -> str:
+    """Return the `__init__.py` in a directory if it has a `PROTOCOL`, or else the name."""
+    file = Path(name, "__init__.py")
+    has_protocol = isfile(file) and re.search(rb"\bPROTOCOL\b", bytes_in(file))  # noqa: PTH113 - never raises
+    return file.as_posix() if name and has_protocol else name
 
 
 def bytes_in(file: Path) -> bytes:

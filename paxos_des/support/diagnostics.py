@@ -16,7 +16,7 @@ from typing import Any, Literal, NamedTuple, cast
 
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.names import did_you_mean, is_of_package
-from paxos_des.support.diagnostic_kinds import ANY, EXAMPLE_MODEL, KINDS, QUIET_KINDS
+from paxos_des.support.diagnostic_kinds import ABORT_MODEL, ANY, EXAMPLE_MODEL, KINDS, QUIET_KINDS
 from paxos_des.support.nested_calls import call_variable, in_call, is_nested
 
 _Verdict = Literal["ok", "violated", "unknown", "not checked"]
@@ -38,7 +38,8 @@ class Diagnostic:
 
 def map_prose(change: Callable[[str], str], text: str) -> str:
     """Change a message, except for the code that it offers."""
-    return EXAMPLE_MODEL.join(map(change, text.split(EXAMPLE_MODEL)))
+    model = ABORT_MODEL if ABORT_MODEL in text else EXAMPLE_MODEL
+    return model.join(map(change, text.split(model)))
 
 
 class Collector:

@@ -7,6 +7,7 @@ We never use Python's fork server, whose children get the environment and the si
 had when it started.
 """
 
+import re
 import sys
 import threading
 from contextlib import suppress
@@ -19,6 +20,7 @@ type StartMethod = Literal["fork", "spawn"]
 OWN_THREAD = "paxos-des"
 """The names of our threads start with this. A forked worker needs none of their locks."""
 _ALLOCATOR_THREAD = "jemalloc"
+_OPENMP = re.compile(rb"/lib[gi]?omp[-.\d]")
 
 
 def start_method() -> StartMethod:
@@ -43,7 +45,11 @@ def _has_other_native_threads() -> bool:
 
     Those of our dependencies do not count, because OpenBLAS, Arrow and jemalloc all prepare for a
     fork. The first two give their threads no names, so these have the name of the process.
+    OpenMP's have none either, and it hangs after a fork, so it counts as soon as it is loaded.
     """
+    with suppress(OSError):
+        if _OPENMP.search(Path("/proc/self/maps").read_bytes()):
+            return True
     names = set()
     for file in Path("/proc/self/task").glob("*/comm"):
         with suppress(OSError):  # the thread has just ended

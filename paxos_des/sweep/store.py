@@ -17,7 +17,14 @@ import pyarrow.parquet as pq
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.migrations.sweep_tables import warn_of_wrong_numbers
 from paxos_des.scenario.parse import read_toml
-from paxos_des.scenario.user_code import Hashes, hashes_of
+from paxos_des.scenario.user_code import (
+    Hashes,
+    are_current,
+    hash_of,
+    hashes_of,
+    portable_hashes,
+    user_modules,
+)
 from paxos_des.search.failures.free_files import write_in_free_file
 from paxos_des.support.diagnostics import reporting
 from paxos_des.support.file_formats import FIGURE_FORMATS, is_own_file
@@ -67,7 +74,7 @@ class ResultStore:
                 self._files = {file.name for file in (folder / POINTS).iterdir()}
 
     def has(self, key: str, seeds: range) -> bool:
-        return self._read(key, seeds) is not None
+        return self._read(key, seeds) is not None and are_current(self.notes(key, seeds).files)
 
     def longest_start(self, key: str, seeds: range) -> range | None:
         """Return the longest start of some seeds that one stored task has."""
@@ -124,6 +131,27 @@ class ResultStore:
             except (pa.ArrowException, OSError) as error:
                 raise_if_from_outside(error)
         return self._tables.get(name)
+
+
+class LateFiles:
+    """The user's modules that only runs import. They are not in the key of a point, so each task is
+    stored with the hashes of those that the sweep has loaded so far.
+    """
+
+    def __init__(self, protocols: Iterable[str]) -> None:
+        self._known = {file for protocol in set(protocols) for file in user_modules(protocol)}
+        self._folders = {Path(file).parent for file in self._known}
+        self._hashes: Hashes = {}
+
+    def hashes(self, loaded: Iterable[str]) -> Hashes:
+        """Add the files that a task has loaded, and return the hashes of all late ones."""
+        new = set(loaded) - self._known
+        self._known |= new
+        for file in filter(Path.is_file, map(Path, new)):  # a remote worker has its own files, too
+            hashes = portable_hashes({str(file): hash_of(file)})
+            # The key covers the data beside the other modules, without the sweep's own files.
+            self._hashes.update(list(hashes.items())[: 1 if file.parent in self._folders else 2])
+        return dict(self._hashes)
 
 
 def _name(key: str, seeds: range) -> str:

@@ -4,17 +4,22 @@ The client and the worker each describe the functions and constants of the libra
 protocol uses. Private names are left out, because they often hold caches and counters.
 """
 
+import linecache
+import re
 import sys
 from collections.abc import Collection, Mapping
+from itertools import chain
 from types import FunctionType, LazyImportType, ModuleType
 
 from paxos_des.node import Node
 from paxos_des.node.values.identity import written_members
+from paxos_des.support.installed import is_installed
 
 type Settings = dict[str, str]
 """Descriptions of values, by their dotted names."""
 
 _PLAIN = (type(None), bool, int, float, str, bytes)
+_DATA = (*_PLAIN, dict, list, tuple)
 _PROTOCOL_MODULES = ("paxos_des.paxos.", f"{Node.__module__}.")
 """The parts of this package that are a protocol's code, rather than the simulator's."""
 
@@ -42,6 +47,26 @@ def library_settings(packages: Collection[str], used_names: Collection[str]) -> 
             text = _describe_class(value) if is_defined_here else _describe(value)
             settings[f"{module_name}.{name}"] = text
     return settings
+
+
+def without_unmentioned(settings: Settings) -> Settings:
+    """Omit the constants that no code of the user mentions, and so cannot have patched. A library
+    may compute one anew in each process, as NumPy does with the time of its import.
+    """
+    files = {getattr(module, "__file__", None) or "" for module in sys.modules.copy().values()}
+    files.update(linecache.cache)  # it has the cells of a notebook
+    lines = (linecache.getlines(file) for file in files if _is_users_source(file))
+    words = set(re.findall(r"\w+", "".join(chain.from_iterable(lines))))
+
+    def is_kept(name: str) -> bool:
+        module, _, member = name.rpartition(".")
+        return member in words or type(vars(sys.modules[module])[member]) not in _DATA
+
+    return {name: text for name, text in settings.items() if is_kept(name)}
+
+
+def _is_users_source(file: str) -> bool:
+    return (file.endswith(".py") or file in linecache.cache) and not is_installed(file)
 
 
 def changed_setting(here: Settings, there: Settings) -> str | None:

@@ -359,53 +359,6 @@ class Counts(Server):
     params = {**Server.params, "usual": "slot", "skipped": "slot"}  # noqa: RUF012
 
 
-SAVED = "client-0 #7 {} was acknowledged at 9 ms, but no node learned it"
-HINT = " (if the reply {} declines it, call self.refuse)"
-
-
-@pytest.mark.parametrize(
-    ("message", "skipped", "verdict"),
-    [
-        (SAVED.format("increment") + HINT.format(7), "slot", "violated"),
-        (SAVED.format("increment") + HINT.format("'queued'"), "queued", "violated"),
-        (SAVED.format("increment") + HINT.format(7), "busy", "ok"),
-        (SAVED.format("increment"), "slot", "violated"),  # as 0.15 wrote it
-        (SAVED.format("increment"), "busy", "ok"),
-        (SAVED.format("increments"), "slot", "ok"),
-        ("a write was lost", "slot", "violated"),  # as in a short token
-    ],
-)
-def test_an_old_failure_says_which_requests_are_writes(message, skipped, verdict):
-    old = scenario(Counts, params={"skipped": skipped}, saved_write=message)
-
-    assert simulate(old).verdict == verdict
-
-
-def counts_or_aborts(state, _operation, result):
-    yield state if result == "abort" else (state or 0) + 1
-
-
-def counts_nothing(state, _operation, _result):
-    yield state
-
-
-@pytest.mark.parametrize(
-    ("model", "skipped", "verdict"),
-    [
-        (counts_or_aborts, "abort", "ok"),
-        (counts_or_aborts, "ok", "violated"),
-        (counts_nothing, "abort", "ok"),
-        (counts_nothing, "ok", "violated"),
-    ],
-)
-def test_a_model_that_allows_an_abort_overrules_an_old_failure(model, skipped, verdict):
-    kind = type("Aborts", (Counts,), {"model": model, "__qualname__": "<locals>.Aborts"})
-    message = SAVED.format("increment") + HINT.format(repr(skipped))
-    old = scenario(kind, params={"usual": "ok", "skipped": skipped}, saved_write=message)
-
-    assert simulate(old).verdict == verdict
-
-
 def test_a_single_decision_does_not_pass_for_a_log():
     class Decides(Node):
         def on_request(self, request):

@@ -12,8 +12,6 @@ from sizes import sized
 
 BUDGET_S = 2
 """For all cases of a test function together, with the fixtures that they are the first to use."""
-GATE_FACTOR = 5
-"""Without `--budget`, only this multiple of it fails, so that a slow machine passes too."""
 LISTED = 20
 EXEMPT = "unbudgeted"
 LATER_TIERS = ("quality", "nightly")

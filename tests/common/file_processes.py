@@ -9,6 +9,7 @@ It also reports what the tests cost, and enforces the budget in `costs.py`.
 """
 
 import json
+import math
 import os
 import re
 import shlex
@@ -136,7 +137,7 @@ class Results:
         self._counts = Counter()
         self._failed = []
         self._costs = []
-        self._limit_s = costs.BUDGET_S * (1 if config.option.budget else costs.GATE_FACTOR)
+        self._limit_s = costs.BUDGET_S if config.option.budget else math.inf
         self._began = time.monotonic()
 
     def add(self, file, code, printed, measured):

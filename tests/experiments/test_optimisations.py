@@ -20,8 +20,6 @@ from paxos_des.checks.suite import LAWS, SAFETY
 PAGE = (HERE / "README.md").read_text(encoding="utf-8")
 COLUMNS = ("link", "fuzz", "safety", "twin: safety")
 SEEDS = sized(ci=24, full=300)
-DEPARTS_LATE = {"Consecutive ballots": 100}
-"""CI starts at this seed, because few schedules break a classic rule."""
 
 
 def each_of(pairs):
@@ -110,8 +108,7 @@ def test_an_unknown_class_is_refused(monkeypatch):
 @each_of(DEPARTING)
 def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety(pair):
     seeds = sized(ci=70, full=300)  # not each schedule in which it fires breaks a rule
-    first = sized(ci=DEPARTS_LATE.get(pair.title, 0), full=0)
-    report = search(pair.keys(pair.safe), range(first, first + seeds))
+    report = search(pair.keys(pair.safe), range(seeds))
 
     assert describe_classic(report) == row_of(pair)["fuzz"]
     assert (report.safety.verdict, report.safety.schedules) == ("ok", seeds)

@@ -87,3 +87,13 @@ def test_a_protocol_that_never_gets_to_learn_does_not_pass(namesake, scenario_of
     run = simulate(scenario_of("Member", namesake, "learned", "node.learned(0, 1)"), seed=1)
 
     assert run.verdicts["something-chosen"] == "unknown"
+
+
+@pytest.mark.parametrize("name", ["plain", "learned"])
+def test_a_helper_that_calls_both_itself_and_its_node_may_learn(name, scenario_of):
+    log = "class Log:\n def NAME(self, slot, value): pass\n"
+    log += " def add(self, node): self.NAME(0, 1); node.learned(0, 1)"
+
+    run = simulate(scenario_of("Member", (log, "pass"), name, "Log().add(node)"), seed=1)
+
+    assert run.verdicts["something-chosen"] == "unknown"

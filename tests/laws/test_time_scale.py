@@ -15,7 +15,7 @@ NAMES = (
     "caspaxos.ReadSkipsAccept", "stable.leaves-gaps", "in_sync.TruncatesToWatermark",
     "own_mencius.RevokesWithoutVote",
 )  # fmt: skip
-SEEDS = 400
+SEEDS = 800
 
 
 def cases(factors, in_ci):

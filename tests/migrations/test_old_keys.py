@@ -31,7 +31,7 @@ def test_only_files_may_have_removed_keys(keys):
 
 
 def test_a_printed_example_keeps_the_version_of_its_rules():
-    assert Scenario(requests=2, rules=Scenario.rules) == Scenario(requests=2)
+    assert Scenario(requests=2, rules=4) == Scenario(requests=2)
     with pytest.warns(UserWarning, match="rules"):
         assert Scenario(requests=2, rules=3) == Scenario(requests=2)
 

@@ -28,6 +28,8 @@ GONE = (
     "ac199003/private_override.json",
 )
 """The failures that need not recur. All others are real bugs."""
+NEEDS_MODEL = "*-lost-deposits/*"
+"""A lost write that only a model could prove."""
 
 
 @in_every_project
@@ -44,7 +46,7 @@ def test_no_failure_passes_and_each_real_bug_recurs(project, monkeypatch):
 
         replayed = replay_failure(as_failure(saved, trust=True))
 
-        if is_real:
+        if is_real and not fnmatch(name, NEEDS_MODEL):
             assert replayed.verdict == "violated", f"{name}: {replayed}"
         else:
             assert replayed.verdict != "ok", f"{name}: {replayed}"

@@ -1,4 +1,4 @@
-"""Lost writes that 0.15 saved keep their verdict, although it had other rules for finding them.
+"""Lost writes that 0.15 saved never pass until they are fixed. Some need a model as proof.
 
 The server in the projects `*-lost-*` replies before it logs a write. In `lost.jsonl`, it crashes in
 between. `kept.jsonl` has no fault, and ends before the last writes are logged.
@@ -21,6 +21,7 @@ pytestmark = [
     pytest.mark.filterwarnings("ignore::UserWarning"),
     in_projects("f52e58ec-lost-puts", "f52e58ec-lost-deposits"),
 ]
+UNFIXED = {"f52e58ec-lost-puts": "violated", "f52e58ec-lost-deposits": "unknown"}
 
 
 def verdict_of_trace(file):
@@ -37,17 +38,28 @@ def test_a_trace_that_ends_before_its_writes_are_logged_is_still_ok():
 
 
 @pytest.mark.parametrize("flush", ["0.05", "0.2"])
-def test_a_lost_write_is_still_violated_even_with_another_timer(flush):
+def test_a_lost_write_does_not_pass_even_with_another_timer(flush, project):
     file = Path("batches.py")
     file.write_text(file.read_text(encoding="utf-8").replace("0.05", flush), encoding="utf-8")
 
-    assert replay_failure("failure.json").verdict == "violated"
+    assert replay_failure("failure.json").verdict == UNFIXED[project]
 
 
-def test_a_lost_write_is_still_violated_after_it_is_saved_again():
-    Failure.load("failure.json").save("again.json")
+def test_a_lost_write_does_not_pass_after_its_operation_is_renamed(project):
+    file = Path("batches.py")
+    code = file.read_text(encoding="utf-8")
+    file.write_text(code.replace('"deposit"', '"add"'), encoding="utf-8")
 
-    assert replay_failure("again.json").verdict == "violated"
+    assert replay_failure("failure.json").verdict == UNFIXED[project]
+
+
+def test_a_lost_write_does_not_pass_after_it_is_saved_again(project):
+    document = Failure.load("failure.json").to_dict()
+    document["scenario"]["saved_write"] = document["violation"]["what"]  # as 0.17 did
+    del document["checksum"]
+    Path("again.json").write_text(json.dumps(document), encoding="utf-8")
+
+    assert replay_failure("again.json").verdict == UNFIXED[project]
 
 
 def test_a_lost_write_passes_after_its_fix(monkeypatch):
@@ -56,4 +68,4 @@ def test_a_lost_write_passes_after_its_fix(monkeypatch):
     code = re.sub(".*# the bug\n", "", file.read_text(encoding="utf-8"))
     file.write_text(code, encoding="utf-8")
 
-    assert replay_failure("failure.json").verdict == "ok"
+    assert in_process("replay", "failure.json", "--ignore", "unchecked-write")[0] == 0

@@ -22,6 +22,7 @@ from sizes import one_per, one_per_check, sized
 from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import saved_schedule
+from paxos_des.report.explanation.explain import explanation_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.fixes.verdict import replay_failure
@@ -51,7 +52,8 @@ def test_a_stored_failure_is_explained_and_passes_with_its_twin(name):
 
     told = assert_needs_its_bug(failure, mutant(name).twin)
 
-    shown = {(one["node"], one["time_us"]) for one in told.to_json()["why"]}
+    every_cause = explanation_of(run, causes=len(run.trace)).to_json()["why"]
+    shown = {(one["node"], one["time_us"]) for one in every_cause}
     sent = {one["time_us"] for one in run.trace if one["event"] == "send"}
     delays = (one for one in told.to_json()["faults"] if re.search("from .* take ", one["text"]))
     assert set(steps_that_get_delayed_messages(run)) <= shown

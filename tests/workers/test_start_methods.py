@@ -1,6 +1,7 @@
 """Workers are forked where that is safe, and give the results of one job however they start."""
 
 import json
+import mmap
 import multiprocessing
 import subprocess
 import sys
@@ -8,7 +9,7 @@ import threading
 
 import pytest
 
-from paxos_des.support.start_method import start_method
+from paxos_des.support.start_method import _has_other_native_threads, start_method
 
 PROTOCOL = """
 import contextvars, os, struct
@@ -68,10 +69,10 @@ PICKLABLE, UNPICKLABLE = "LIMIT = 1", "LIMIT = contextvars.ContextVar('limit')"
 EDIT = "file = pathlib.Path('server.py'); file.write_text(file.read_text().replace('!I', '!H'))"
 
 
-def results(folder, constant, method, *changes, script="script.py"):
+def results(folder, constant, method, *changes, script="script.py", gauge="SIZE = 4"):
     """Return the verdict after each change, and whether workers have made the runs."""
     (folder / "site-packages").mkdir()
-    (folder / "site-packages/gauge.py").write_text("SIZE = 4")
+    (folder / "site-packages/gauge.py").write_text(gauge)
     (folder / "server.py").write_text(PROTOCOL.format(constant=constant))
     (folder / "script.py").write_text(SCRIPT)
     command = [sys.executable, script, method, *changes]
@@ -114,3 +115,26 @@ def test_spawned_workers_get_the_code_in_memory_or_leave_the_work(tmp_path):
     found = results(tmp_path, PICKLABLE, "spawn", EDIT, "gauge.SIZE = 5")
 
     assert found == [("ok", True), ("violated", False)]
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_a_constant_that_differs_in_each_process_does_not_stop_spawned_workers(tmp_path):
+    gauge = "import os; SIZE = 4; LOADED_BY = os.getpid()"
+
+    assert results(tmp_path, PICKLABLE, "spawn", "", gauge=gauge) == [("ok", True)]
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_a_daemonic_process_continues_without_workers(tmp_path):
+    change = "multiprocessing.current_process().daemon = True"
+
+    assert results(tmp_path, PICKLABLE, "", change) == [("ok", False)]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems never fork")
+def test_workers_are_spawned_once_openmp_is_loaded(tmp_path):
+    (library := tmp_path / "libgomp-a34b3233.so.1.0.0").write_bytes(b"x")
+
+    with library.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ):
+        assert _has_other_native_threads()
+    assert not _has_other_native_threads()

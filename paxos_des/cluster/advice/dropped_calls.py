@@ -73,7 +73,8 @@ _FOUND: ContextVar[set[DroppedCall] | None] = ContextVar("dropped_calls", defaul
 _sites: dict[int, dict[int, CallSite]] = {}
 """The calls that are watched, by the `id` of their code and the offset of the instruction. The
 monitor keeps that code alive, so no other code gets the same `id`."""
-_ambiguous = {"sleep", "receive", "timeout", "Timeout"}
+_WAITS = ("sleep", "receive", "timeout", "Timeout")
+_ambiguous = set(_WAITS)
 """Names that may stand for a harmless function in one call, and for a wait, a generator or a
 coroutine in the next."""
 _disabled: dict[str, list[CodeType]] = defaultdict(list)
@@ -121,6 +122,22 @@ def _watch(kind: type, reachable: ReachableCode) -> None:
     for name in _ambiguous.intersection(_disabled):
         for code in _disabled.pop(name):
             monitor(code, sys.monitoring.events.CALL, _on_call)
+
+
+@code_cache(maxsize=256)
+def has_unwatched_calls(kind: type) -> bool:
+    """Return whether a class may wait, and Python has no source or no columns for its methods."""
+    if is_of_package(kind) or program_hooks().is_program(kind):
+        return False
+    code = code_of(kind)
+    if not any(map(code.may_use, _WAITS)) and not any(_resumable_names(code.functions)):
+        return False
+    return any(
+        not linecache.getlines(one.__code__.co_filename, one.__globals__)
+        or all(column is None for *_, column in one.__code__.co_positions())
+        for one in vars(kind).values()
+        if type(one) is FunctionType and one in code.functions and one.__name__ != "__annotate__"
+    )
 
 
 def _resumable_names(objects: Iterable[Any]) -> Iterator[str]:

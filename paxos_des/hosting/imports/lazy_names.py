@@ -67,7 +67,7 @@ class LazyNames:
 
     def execute(self, code: CodeType, names: dict[str, Any]) -> None:
         """Run the code of a module."""
-        if LAZY_MARK not in code.co_names and sys.get_lazy_imports() != "all":
+        if LAZY_MARK not in code.co_names:
             exec(code, names)  # noqa: S102 - this is an import
             return
         self.namespaces.append(names)

@@ -15,6 +15,7 @@ from paxos_des.support.reachable_code import (
     code_of,
     global_arguments,
     names_used_by,
+    uses_other_attribute,
     uses_own_attribute,
 )
 
@@ -72,7 +73,7 @@ def may_call_from_outside(kind: type, name: str) -> bool:
     helpers = {one.__qualname__ for one in code.classes if name in vars(one)}
     for function in code.functions:
         owner = function.__qualname__.rpartition(".")[0]
-        is_own = owner in owners or (owner in helpers and uses_own_attribute(function, name))
+        is_own = owner in owners or (owner in helpers and not uses_other_attribute(function, name))
         if not is_own and any(global_arguments(function, name)):
             return calls(kind, name)
     return False

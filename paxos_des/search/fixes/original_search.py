@@ -103,7 +103,7 @@ def searched_scenario(failure: Failure) -> Scenario:
     faults = filter(None, map(fault_of, (failure.original or failure).schedule))
     if any(fault.when == "between-writes" for fault in faults):
         free.add("disk_faults")  # see `may_split_writes`
-    return scenario.with_given_keys(key for key in scenario.to_full_dict() if key not in free)
+    return scenario.with_given_keys(scenario.to_full_dict().keys() - free, is_saved=True)
 
 
 def _started_again(saved: Scenario) -> Scenario:
@@ -116,8 +116,6 @@ def _started_again(saved: Scenario) -> Scenario:
     keys = saved.given_values()
     if not saved.params:
         keys.pop("params", None)
-    if saved.saved_write:
-        keys["saved_write"] = saved.saved_write
     with suppress(ScenarioError), reporting(is_silent=True):  # the search has given its warnings
         if saved.definition.draws_scenarios:
             return Unnamed(None, keys).scenario()

@@ -54,7 +54,7 @@ class Stalls:
             raise NotSimulatedError(slow[0])
         raise_if_time_is_up()
         self._tell(f"seed {stall.seed} may be stuck; confirming")
-        scenario = Scenario.from_dict(stall.scenario, where="scenario")
+        scenario = Scenario._from_saved(stall.scenario)
         recovery = recovery_of(scenario, check, stall.seed)
         if recovery.slow_timers is not None:
             slow.append(recovery.slow_timers)

@@ -314,7 +314,6 @@ def assert_bears(file: Path, content: bytes, number: int) -> int:
     file.write_bytes(content)
     code, printed, complaint = in_process("replay", str(file), *(["--json"] if number % 3 else []))
     assert code in (0, 1, 2, 3), number
-    complaint = complaint.removeprefix("searching other runs for the saved bug\n")
     assert complaint.count("\n") == (code == 2), number
     assert (printed == "") == (code == 2), number
     assert len(complaint) < 600, number

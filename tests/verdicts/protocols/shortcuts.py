@@ -58,10 +58,95 @@ class Conflicts(Server):
 
 
 class ShedsLoad(Server):
-    """Broken: it declines a put of the default workload with a reply."""
+    """Correct if its clients understand the reply with which it declines a put."""
 
     def shortcut(self, request):
-        return bool(self.waiting) and "abort"
+        return bool(self.waiting) and "aborted"
+
+
+class NamesAborts(ShedsLoad):
+    """Correct. It has the model that the warning about `ShedsLoad` offers."""
+
+    def model(state, operation, result):
+        yield state if result == "aborted" else operation
+
+
+class SaysOk(Server):
+    def reply(self, request, result):
+        super().reply(request, "aborted" if result == "aborted" else "ok")
+
+
+class Aborts(SaysOk, ShedsLoad):
+    """Correct. Only the reply that all its logged requests get acknowledges a write."""
+
+
+class Merges(SaysOk):
+    """Correct. It logs only the last of the waiting writes to its key, and then answers all."""
+
+    def operations(random, client, number):
+        return "put", "x", f"{client}/{number}"
+
+    def model(state, operation):
+        return operation[2], "ok"
+
+    def on_timer(self, request):
+        if self.waiting:
+            batch, self.waiting = self.waiting, []
+            self.log.append(batch[-1])
+            self.learned(len(self.log) - 1, batch[-1])
+            for one in batch:
+                self.reply(one, "ok")
+
+
+class LeavesGaps(Node):
+    """Correct. It stores each write, but reports a slot only if no crash comes in between."""
+
+    cluster_sizes = (1,)
+
+    def on_request(self, request):
+        log = self.storage.log("log")
+        if request not in log:
+            log.append(request)
+            self.set_timer((len(log) - 1, request), 0.01)
+        self.reply(request, "ok")
+
+    def on_timer(self, entry):
+        self.learned(*entry)
+
+
+class Elects(Node):
+    """Correct. It learns the leader of each term, and tells clients the term."""
+
+    cluster_sizes = (1,)
+
+    def on_start(self):
+        self.set_timer(1, 0.01)
+        self.set_timer(2, 0.02)
+
+    def on_timer(self, term):
+        self.learned(term, self.name)
+
+    def on_request(self, request):
+        self.reply(request, 2)
+
+
+class ElectsWithModel(Elects):
+    def model(state, operation, result):
+        yield state
+
+
+class MostlyUndecided(Node):
+    """Correct, but it answers nothing in most runs."""
+
+    cluster_sizes = (1,)
+
+    def on_start(self):
+        self.works = self.storage.setdefault("works", self.random.random() < 0.25)
+
+    def on_request(self, request):
+        if self.works:
+            self.learned(0, "first")
+            self.reply(request)
 
 
 class LogsOperations(Server):
@@ -85,6 +170,9 @@ class LogsPairs(Server):
 class HasNamedLog(Server):
     def learned(self, slot, value):
         super().learned(("only", slot), value)
+
+    def reply(self, request, result):
+        super().reply(request, "ok")
 
 
 class RarelyRewrites(Server):

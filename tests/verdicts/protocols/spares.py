@@ -41,6 +41,15 @@ class NeedsAllVoters(Spares):
     votes_needed = 3
 
 
+class SmallQuorum(Spares):
+    """Correct. One vote decides, so a new ballot needs a promise from all three voters."""
+
+    def emit(self, vote):
+        super().emit(VoteCast(vote.slot, vote.ballot, vote.value, voters=VOTERS, quorum=1))
+
+    votes_needed = 3  # it stands for that first phase
+
+
 class LeavesWhenWiped(Spares):
     def on_start(self):
         self.storage["is_member"] = True
