@@ -20,4 +20,7 @@ How it gets them, and nothing else:
 - `stand_ins` replaces functions and methods of the standard library.
 - `isolation` refuses other real calls, and restores the settings of the process.
 - For both, `aliases` finds what other code has stored, and `patches` changes it until the run ends.
+
+The framework never imports this package, so a run without a library does not load it. Importing
+`Program` installs the `ProgramHooks` object that the framework calls.
 """

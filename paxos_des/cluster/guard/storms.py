@@ -1,4 +1,8 @@
-"""Tells from counts alone that a protocol floods the simulator, so that the finding replays."""
+"""Tells from counts alone that a protocol floods the simulator, so that the finding replays.
+
+Beyond `event_limit`, n nodes may take 500 * n**2 actions per simulated second, and 200 + 10 * n**2
+per request.
+"""
 
 from collections import Counter
 from collections.abc import Iterator

@@ -3,6 +3,8 @@
 `if LINE in __stalling__: __stall__(LINE)` comes before each statement, and `__spin__(COST)` into
 each loop that may wait for another thread. This is the same on all versions of Python, and leaves
 tracing to debuggers.
+
+Each run picks up to ten lines per module at which to stall.
 """
 
 import ast

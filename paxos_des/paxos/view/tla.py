@@ -16,6 +16,11 @@ The trace goes to `Events.tla` and the specification to `MultiPaxos.tla`; `Trace
 - `learn` is `Learn` or `LearnFromPeer`. A quorum must have voted for the value in one ballot, or
   another leader must have learned it.
 - `recover` is `Recover`. The acceptor must still have its promises and votes.
+
+The specification contains one instance of Lamport's Paxos.tla per slot, and each Paxos step maps to
+one action. The method is from Cirstea, Kuppe, Loillier and Merz, "Validating Traces of Distributed
+Programs Against TLA+ Specifications" (2024). Paxos.tla is at
+https://github.com/tlaplus/Examples/blob/master/specifications/Paxos/Paxos.tla
 """
 
 import json

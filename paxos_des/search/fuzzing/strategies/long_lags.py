@@ -4,6 +4,9 @@ As many nodes as the protocol can spare miss several hundred requests. They then
 of the others as possible are cut off instead. A few requests later, those return and the rest are
 cut off, so that by then a node that has lagged must lead. The partitions wait for numbers of
 replies, because nobody knows how fast the protocol is.
+
+One seed in 256 is a long lag, with 315 requests, unless the user's `operations` function fails for
+large request numbers.
 """
 
 import dataclasses
