@@ -2,9 +2,10 @@
 
 import os
 import sys
-from contextlib import suppress
 from traceback import walk_stack
 lazy import bdb
+lazy from select import select
+lazy from tempfile import TemporaryFile
 
 
 def is_debugged() -> bool:
@@ -37,13 +38,18 @@ def arguments_to_restart() -> list[str]:
 
 
 def _piped_lines() -> list[str]:
-    """Return the lines that have arrived in a pipe. Python has buffered them, and they would end
-    with this process.
+    """Keep the lines that Python has read ahead from a pipe. If the pipe has ended, they become the
+    new standard input, so that pdb still prints where it stops. Otherwise, return them.
     """
-    lines: list[str] = []
-    if not sys.stdin.isatty():
-        with suppress(OSError):
-            os.set_blocking(sys.stdin.fileno(), False)
-            lines += map(str.rstrip, sys.stdin)
-        os.set_blocking(sys.stdin.fileno(), True)
-    return lines
+    if os.name != "posix" or sys.stdin.isatty():
+        return []
+    os.set_blocking(0, False)
+    text = "".join(sys.stdin)
+    os.set_blocking(0, True)
+    if not select([0], [], [], 0)[0]:  # only the end of an empty pipe is ready to be read
+        return text.splitlines()
+    with TemporaryFile() as file:
+        file.write((text + sys.stdin.read()).encode(sys.stdin.encoding))
+        file.seek(0)
+        os.dup2(file.fileno(), 0)
+    return []

@@ -4,24 +4,31 @@ The client and the worker each describe the functions and constants of the libra
 protocol uses. Private names are left out, because they often hold caches and counters.
 """
 
-import linecache
-import re
+import json
+import os
+import subprocess
 import sys
+import time
 from collections.abc import Collection, Mapping
-from itertools import chain
 from types import FunctionType, LazyImportType, ModuleType
 
 from paxos_des.node import Node
 from paxos_des.node.values.identity import written_members
-from paxos_des.support.installed import is_installed
 
 type Settings = dict[str, str]
 """Descriptions of values, by their dotted names."""
 
 _PLAIN = (type(None), bool, int, float, str, bytes)
-_DATA = (*_PLAIN, dict, list, tuple)
 _PROTOCOL_MODULES = ("paxos_des.paxos.", f"{Node.__module__}.")
 """The parts of this package that are a protocol's code, rather than the simulator's."""
+_CLOCK_TICK_S = 1
+"""A library may record the time in whole seconds."""
+_DESCRIBE = f"""
+import importlib, json, sys
+from {__name__} import library_settings
+packages = [importlib.import_module(name).__name__.partition(".")[0] for name in sys.argv[1:]]
+print("\\n" + json.dumps(library_settings(packages, ())))
+"""
 
 
 def library_settings(packages: Collection[str], used_names: Collection[str]) -> Settings:
@@ -49,29 +56,30 @@ def library_settings(packages: Collection[str], used_names: Collection[str]) -> 
     return settings
 
 
-def without_unmentioned(settings: Settings) -> Settings:
-    """Omit the constants that no code of the user mentions, and so cannot have patched. A library
-    may compute one anew in each process, as NumPy does with the time of its import.
-    """
-    files = {getattr(module, "__file__", None) or "" for module in sys.modules.copy().values()}
-    files.update(linecache.cache)  # it has the cells of a notebook
-    lines = (linecache.getlines(file) for file in files if _is_users_source(file))
-    words = set(re.findall(r"\w+", "".join(chain.from_iterable(lines))))
-
-    def is_kept(name: str) -> bool:
-        module, _, member = name.rpartition(".")
-        return member in words or type(vars(sys.modules[module])[member]) not in _DATA
-
-    return {name: text for name, text in settings.items() if is_kept(name)}
-
-
-def _is_users_source(file: str) -> bool:
-    return (file.endswith(".py") or file in linecache.cache) and not is_installed(file)
-
-
 def changed_setting(here: Settings, there: Settings) -> str | None:
-    """Return a name with different values. A module that only one process has loaded is ignored."""
-    return next((name for name in here if there.get(name, here[name]) != here[name]), None)
+    """Return a name with different values. A module that only one process has loaded is ignored,
+    and so is a value that differs after each import, as NumPy's record of the time does.
+    """
+    changed = [name for name in here if there.get(name, here[name]) != here[name]]
+    if not changed:
+        return None
+    modules = sorted({name.rpartition(".")[0] for name in changed})
+    first = _after_import(modules)
+    time.sleep(_CLOCK_TICK_S)
+    second = _after_import(modules)
+    return next((name for name in changed if first.get(name) == second.get(name)), None)
+
+
+def _after_import(modules: list[str]) -> Settings:
+    """Describe some modules as a new process imports them. The result is empty if it cannot."""
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    done = subprocess.run(  # noqa: S603 - this Python
+        [sys.executable, "-c", _DESCRIBE, *modules],
+        env=environment,
+        capture_output=True,
+        check=False,
+    )
+    return {} if done.returncode else dict(json.loads(done.stdout.splitlines()[-1]))
 
 
 def _public(members: Mapping[str, object]) -> dict[str, object]:

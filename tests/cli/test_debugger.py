@@ -128,3 +128,16 @@ def test_breakpoints_and_the_digest_survive_under_the_pdb_module():
 
     assert "(42, 'node-1')" in printed
     assert digest in printed
+
+
+@pytest.mark.usefixtures("failure")
+def test_commands_from_a_pipe_survive_too():
+    environment = {name: one for name, one in os.environ.items() if name != "PYTHONHASHSEED"}
+    command = [sys.executable, "-m", "pdb", "-m", "paxos_des", "run", "mixed.py"]
+    typed = "tbreak mixed.py:25\nc\np 6 * 7\nq\n"
+
+    done = subprocess.run(
+        command, input=typed, env=environment, capture_output=True, text=True, check=False
+    )
+
+    assert re.search(r"mixed\.py\(25\).*\(Pdb\) 42", done.stdout, re.DOTALL), done.stdout

@@ -132,3 +132,19 @@ def test_a_program_is_refused_if_all_imports_are_lazy():
     done = python("-X", "lazy_imports=all", "-m", "paxos_des", "run", "hosted.py")
 
     assert (done.returncode, len(done.stderr.splitlines())) == (2, 1), done.stderr
+
+
+def test_a_package_with_scenarios_still_runs_them():
+    Path("kit").mkdir()
+    Path("kit/__init__.py").write_text(f"{SLOW}\nPROTOCOL = Member")
+    for name in ("one", "two"):
+        Path(f"kit/{name}.toml").write_text("requests = 1")
+
+    assert len(json.loads(in_process("run", "kit", "--json")[1])["results"]) == 2
+
+
+def test_the_generated_methods_of_a_node_need_no_source():
+    code = WITHOUT_YIELD.replace("class ", "@dataclass\nclass ")
+    Path("sleeper.py").write_text(f"from dataclasses import dataclass\n{code}")
+
+    assert python("sleeper.py").stdout.split() == ["dropped-call"]

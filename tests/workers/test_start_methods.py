@@ -119,9 +119,11 @@ def test_spawned_workers_get_the_code_in_memory_or_leave_the_work(tmp_path):
 
 @pytest.mark.unbudgeted("fixed bug")
 def test_a_constant_that_differs_in_each_process_does_not_stop_spawned_workers(tmp_path):
-    gauge = "import os; SIZE = 4; LOADED_BY = os.getpid()"
+    gauge = "import time; SIZE = 4; LOADED = time.time()\ndef grow(): globals()['SIZE'] = 5"
 
-    assert results(tmp_path, PICKLABLE, "spawn", "", gauge=gauge) == [("ok", True)]
+    found = results(tmp_path, PICKLABLE, "spawn", "", "gauge.grow()", gauge=gauge)
+
+    assert found == [("ok", True), ("violated", False)]
 
 
 @pytest.mark.unbudgeted("fixed bug")

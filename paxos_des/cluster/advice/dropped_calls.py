@@ -135,8 +135,8 @@ def has_unwatched_calls(kind: type) -> bool:
     return any(
         not linecache.getlines(one.__code__.co_filename, one.__globals__)
         or all(column is None for *_, column in one.__code__.co_positions())
-        for one in vars(kind).values()
-        if type(one) is FunctionType and one in code.functions and one.__name__ != "__annotate__"
+        for name, one in vars(kind).items()
+        if type(one) is FunctionType and not name.startswith("__")  # as `dataclass` generates them
     )
 
 

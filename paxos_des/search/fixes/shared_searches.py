@@ -26,6 +26,7 @@ class SeedResult(NamedTuple):
     reached: frozenset[str]
     diagnostics: tuple[Diagnostic, ...]
     has_met_deadline: bool
+    never_ran: frozenset[str]  # see `Chunk`
     violated: str | None  # the check
     is_stall: bool  # it has missed a deadline that the search has added
     is_runaway: bool
