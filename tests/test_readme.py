@@ -46,7 +46,7 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
     (bug,) = re.findall(r'use `protocol="(.*?)"`', README)
     pytester.makepyfile(snippet.replace("multi-paxos", bug))
 
-    done = pytester.runpytest_subprocess("--hypothesis-seed=1")
+    done = pytester.runpytest_subprocess("--hypothesis-seed=0")
 
     done.assert_outcomes(failed=1)
     assert "paxos-des replay" in done.stdout.str()

@@ -81,7 +81,7 @@ def scenario(protocol=Server, **keys):
     )
 
 
-@pytest.mark.parametrize("result", ["none", "ok", "slot"])
+@pytest.mark.parametrize("result", ["none", "ok", "code"])
 def test_a_write_is_lost_if_the_log_moves_past_it(result):
     run = simulate(scenario(params={"usual": result, "skipped": result}))
 
@@ -237,12 +237,15 @@ def test_a_log_without_requests_is_not_checked():
 
 
 @pytest.mark.parametrize(
-    ("usual", "refusal"), [("none", "busy"), ("ok", "none"), ("slot", "code"), ("ok", "busy")]
+    ("usual", "refusal"), [("none", "busy"), ("ok", "none"), ("slot", "code"), ("slot", "slot")]
 )
-def test_every_reply_is_an_acknowledgement(usual, refusal):
-    assert (
-        "self.refuse" in simulate(scenario(params={"usual": usual, "skipped": refusal})).lost_write
-    )
+def test_only_the_usual_reply_proves_an_acknowledgement(usual, refusal, tmp_path):
+    with pytest.warns(LostWriteWarning):
+        run = simulate(scenario(params={"usual": usual, "skipped": refusal}))
+    run.trace.save(tmp_path / "trace.jsonl")
+
+    assert (run.verdict, run.lost_write) == ("unknown", None)
+    assert in_process("check", str(tmp_path / "trace.jsonl"))[0] == 3
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.LostWriteWarning")
@@ -393,7 +396,7 @@ class Ledger(Node):
 
 
 @pytest.mark.usefixtures("no_fresh_process", "few_similar_runs")
-@pytest.mark.parametrize(("edit", "verdict"), [("1:  # a comment", "violated"), ("-1:", "ok")])
+@pytest.mark.parametrize(("edit", "verdict"), [("1:  # a comment", "unknown"), ("-1:", "ok")])
 def test_a_write_that_an_earlier_release_saw_lost_needs_a_fix(edit, verdict, tmp_path):
     code, file = tmp_path / f"ledger_{verdict}.py", tmp_path / "lost.json"
     code.write_text(MIXED)

@@ -115,7 +115,7 @@ def test_it_says_each_violation_once_and_ends_with_the_next_step(
     assert "px1-" not in printed
     assert re.findall(r"paxos-des show (.*) --step \d+", saved) == [str(file)]
     assert f"\nreplay     paxos-des replay {file}\n" in saved
-    assert saved.count(file.stem) == 4  # with --step, --slot and --causes, and to replay
+    assert saved.count(file.stem) == 5  # with --step, --slot, --causes and --break-at, and alone
     assert "\nreport " in saved
     assert file.with_suffix(".html").exists()
     assert failure_of(*re.findall(r"px1-\S+", saved)).digest == failure.digest

@@ -98,7 +98,7 @@ def test_what_fails_otherwise_or_cannot_be_decided_ends_with_3_and_is_skipped_by
 def test_a_protocol_that_breaks_off_is_no_verdict(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def breaks(_: Failure) -> None:
+    def breaks(_: Failure, **_options: object) -> None:
         raise KeyError(_)
 
     monkeypatch.setattr(Failure, "replay", breaks)
@@ -111,7 +111,7 @@ def test_a_protocol_that_breaks_off_is_no_verdict(
 def test_a_replay_that_computes_for_too_long_is_refused(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def computes(_: Failure) -> None:
+    def computes(_: Failure, **_options: object) -> None:
         while True:
             pass
 

@@ -23,6 +23,7 @@ from paxos_des.search.failures.shell_commands import scenario_words
 from paxos_des.search.failures.similar_runs import as_searched
 from paxos_des.search.failures.tokens import token_of
 from paxos_des.search.fixes import shared_searches, verdict
+from paxos_des.search.fuzzing import dispatcher
 from paxos_des.search.fuzzing.strategies import random_delays
 from paxos_des.testing.failures import assert_fixed
 
@@ -216,6 +217,7 @@ def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(first, mo
         return finish(simulation)
 
     monkeypatch.setattr(Simulation, "finish", finish_or_fail)
+    monkeypatch.setattr(dispatcher, "CHUNK_S", 0)  # or the last chunk has runs that don't count
     monkeypatch.setattr(verdict, "why_not_reproducible", lambda *_: None)  # it starts a process
     assert verdict.replay_failure(fixed).verdict == "ok"
     for broken in range(first, len(finished) + 1, 2):

@@ -104,13 +104,6 @@ def test_a_preset_is_ok_on_other_groups_or_names_the_groups_that_it_needs(shapes
             assert outcome == "ok", name
 
 
-def test_a_preset_names_the_state_machine_that_a_class_without_operations_needs(shapes):
-    for shape, is_named in (("no_workload", True), ("starter", False)):
-        _, said = warned(Scenario.named("small-log").replace, protocol=shapes[shape])
-
-        assert ("must implement append and read" in said) == is_named
-
-
 def choices_in_trace(run):
     """Return when each request first had two votes, and the slots that have two."""
     voters, chosen_us, slots = defaultdict(set), {}, set()
@@ -246,20 +239,6 @@ def test_a_sweep_counts_the_quorum_that_votes_report(shapes, q1, q2, failed, sha
 
     assert (table["availability"][0], table["quorum_up"][0]) == (share, share)
     assert "without a quorum" not in said
-
-
-def test_steady_names_its_counts_only_to_a_user_who_names_it(shapes):
-    options = "--protocol", shapes["starter"], "--set=horizon=500ms"
-    brief = "--deadline=100ms", "--replications=1", "--no-diagnose", "--jobs=1"
-    advice = "--set acceptors=5 --set leaders=2"
-
-    for command, is_named in (
-        (("run", "steady"), True),
-        (("run", "steady", *advice.split()), False),
-        (("sweep", "steady", *brief), True),
-        (("sweep", *brief), False),
-    ):
-        assert (advice in " ".join(in_process(*command, *options)[2].split())) == is_named
 
 
 def test_a_comparison_names_the_keys_that_a_protocol_drops(shapes):

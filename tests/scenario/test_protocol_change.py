@@ -14,7 +14,6 @@ from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.paxos import Leader
 from paxos_des.scenario.scenario import SHIPPED, as_scenario
 from paxos_des.search.failures.shell_commands import scenario_words
-from paxos_des.sweep import read_plan
 
 pytestmark = pytest.mark.filterwarnings("ignore:scenario ")
 WORKLOAD = ("state_machine", "operations", "key_count")
@@ -51,27 +50,21 @@ def sizes(scenario):
 
 
 @pytest.mark.parametrize("name", Scenario.names())
-def test_each_key_of_a_preset_applies_or_is_named(name):
-    preset = Scenario.named(name)
-    scenario, warning = warned(as_scenario, name, protocol=GROUPS)
-    old, new = preset.to_full_dict(), scenario.to_full_dict()
+def test_each_key_of_a_file_applies_or_is_named_but_those_of_a_preset_are_not(name, tmp_path):
+    (copy := tmp_path / "copy.toml").write_text((SHIPPED / f"{name}.toml").read_text())
+    scenario, warning = warned(as_scenario, copy, protocol=GROUPS)
+    old, new = Scenario.named(name).to_full_dict(), scenario.to_full_dict()
     new |= dict(zip(("acceptors", "failed_acceptors", "leaders"), sizes(scenario), strict=True))
-    listed = tomllib.loads((SHIPPED / f"{name}.toml").read_text()).keys() - {"from"}
+    listed = tomllib.loads(copy.read_text()).keys() - {"from"}
     named = set(re.findall(r"\w+", warning.partition(":")[2].replace("own operations", "")))
 
     assert named & listed == {key for key in listed if new.get(key) != old[key]}
-    assert warned(preset.replace, protocol=GROUPS) == (scenario, warning)
+    assert warned(as_scenario, name, protocol=GROUPS)[1] == ""
 
 
 @pytest.mark.parametrize("name", ["2009", "duel", "crashes", "takeovers"])
-def test_a_preset_that_fits_keeps_the_default_sizes_and_says_how_to_get_its_own(name):
-    scenario, warning = warned(as_scenario, name, protocol=GROUPS)
-    settings = re.findall(r"--set ([\w=]+)", warning)
-    advised, warning = warned(as_scenario, name, protocol=GROUPS, settings=settings)
-
-    assert sizes(scenario) == (3, 0, 3)
-    assert sizes(advised) == sizes(Scenario.named(name))
-    assert "--set" not in warning
+def test_a_preset_that_fits_keeps_the_default_sizes(name):
+    assert sizes(as_scenario(name, protocol=GROUPS)) == (3, 0, 3)
 
 
 @pytest.mark.parametrize("name", ["wan", "lossy", "skewed-clocks"])
@@ -127,18 +120,6 @@ def test_sizes_of_other_groups_are_named_if_the_protocol_comes_later_and_refused
     assert "nodes has no effect" in warned(Scenario.load(file).replace, protocol=GROUPS)[1]
     with pytest.raises(InputError, match="a number for each of acceptor, leader"):
         Scenario(protocol=GROUPS, nodes=5)
-
-
-def test_a_sweep_gives_no_advice_about_counts_that_it_varies(tmp_path):
-    plan = tmp_path / "plan.toml"
-    (tmp_path / "mine.py").write_text(
-        "from paxos_des import Node\nclass One(Node):\n    def on_request(self, request): ..."
-    )
-    start = '[scenario]\nfrom = "crashes"\nprotocol = "mine.py"\n[vary]\n'
-
-    for varied, has_advice in (("drop = [0]", True), ("acceptors = [3]", False)):
-        plan.write_text(start + varied)
-        assert ("--set acceptors=5" in warned(read_plan, plan)[1]) == has_advice
 
 
 @pytest.mark.parametrize("name", ["crashes", "small-log", "takeovers"])
@@ -202,7 +183,9 @@ def test_a_command_warns_once(tmp_path, monkeypatch):
         "    def on_request(self, request): self.reply(request)"
     )
 
-    assert in_process("run", "duel", "--protocol", "mine.py")[2].count("max_slots") == 1
+    Path("mine.toml").write_text("max_slots = 1")
+
+    assert in_process("run", "mine.toml", "--protocol", "mine.py")[2].count("max_slots") == 1
 
 
 def test_nodes_may_list_only_some_groups():

@@ -122,7 +122,9 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     assert in_process("show", str(file))[1] == shown["text"]
     assert shown["text"].startswith(text)
     assert shown["text"].partition("\nreplay ")[0] in found
-    assert re.search(r"\n\n(inspect .*\n){2}more .*\nreplay .*\nreport .*\n$", shown["text"])
+    assert re.search(
+        r"\n\n(inspect .*\n){2}more .*\nreplay .*\nreport .*\ndebug .*\n$", shown["text"]
+    )
     assert escape(explained) in failure._repr_html_()
     assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
     assert re.findall(r"explain\((.*?)\)", last_lines) == [
