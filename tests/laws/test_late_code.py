@@ -22,7 +22,7 @@ class Member(Node):
 
     def on_timer(self, timer):
         if {condition}:
-            self.learned(0, importlib.import_module("hel" + "per").value())
+            self.learned(0, importlib.import_module("helper").value())
 """
 
 
@@ -50,6 +50,7 @@ def test_a_sweep_reuses_its_rows_only_until_a_late_helper_is_edited():
     with Path("member.py").open("a") as file:
         file.write("    params = {'is_late': False}\n")
     words = "sweep --protocol member.py --vary params.is_late=true,false --replications 1 --json"
+    words += " --set horizon=3s --no-diagnose"
     command = [sys.executable, "-B", "-m", "paxos_des", *words.split(), "--jobs=1", "--out=out"]
     results = []
     for value in (0, None, 1):
