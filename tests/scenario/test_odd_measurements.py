@@ -7,6 +7,7 @@ import pytest
 
 from paxos_des import Scenario
 from paxos_des.errors import InputError
+from paxos_des.search.failures.saved_scenario import scenario_with_code
 
 INFINITE = ["inf", "Inf", "+Inf", "Infinity", "\u221e", "inf ms"]
 LAYOUTS = {
@@ -52,7 +53,7 @@ def said_about(within, between, **keys):
         scenario = Scenario(
             latency_matrix=matrix, regions={"*": "Rome", "acceptor-1": "Oslo"}, **keys
         )
-        Scenario.from_dict(scenario.replace(drop=0.1).to_dict(), where="a saved run")
+        scenario_with_code(scenario.replace(drop=0.1).to_dict(), "a saved run", None, trust=False)
     return [str(one.message) for one in caught]
 
 

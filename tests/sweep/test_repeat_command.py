@@ -105,17 +105,14 @@ def test_the_command_has_the_digest_of_the_worst_row(seed):
         ("sweep.toml", "steady --protocol multi.py --set acceptors=5 --set failed_acceptors=3"),
         (
             "multi.py --vary failed_acceptors=2",
-            "steady --protocol multi.py --set acceptors=3 --set failed_acceptors=2",
+            "steady --protocol multi.py --set failed_acceptors=2",
         ),
         (
             "base.toml --set drop=0.1 --vary acceptors=3",
             "base.toml --set drop=0.1 --set acceptors=3",
         ),
         # `run` would refuse this key for the custom protocol.
-        (
-            "--vary protocol=multi.py --set heartbeat_timeout=1s",
-            "steady --protocol multi.py --set acceptors=3",
-        ),
+        ("--vary protocol=multi.py --set heartbeat_timeout=1s", "steady --protocol multi.py"),
     ],
 )
 def test_the_command_adds_only_what_the_sweep_chose(arguments, start):
