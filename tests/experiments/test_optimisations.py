@@ -20,6 +20,8 @@ from paxos_des.checks.suite import LAWS, SAFETY
 PAGE = (HERE / "README.md").read_text(encoding="utf-8")
 COLUMNS = ("link", "fuzz", "safety", "twin: safety")
 SEEDS = sized(ci=24, full=300)
+DEPARTS_LATE = {"Consecutive ballots": 150}
+"""CI needs this many seeds, because few schedules break a classic rule."""
 
 
 def each_of(pairs):
@@ -107,7 +109,8 @@ def test_an_unknown_class_is_refused(monkeypatch):
 @pytest.mark.quality
 @each_of(DEPARTING)
 def test_an_optimisation_that_departs_from_classic_paxos_fires_and_passes_safety(pair):
-    seeds = sized(ci=70, full=300)  # not each schedule in which it fires breaks a rule
+    # Not each schedule in which it fires breaks a rule.
+    seeds = sized(ci=DEPARTS_LATE.get(pair.title, 70), full=300)
     report = search(pair.keys(pair.safe), range(seeds))
 
     assert describe_classic(report) == row_of(pair)["fuzz"]

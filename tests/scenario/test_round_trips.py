@@ -369,3 +369,16 @@ def test_a_heading_may_end_with_its_direction(heading, words, sites, tmp_path):
         text = "\n".join(",".join(row[at] for at in order) for row in rows)
         _, times_us, _ = read_round_trips(written(tmp_path, text), "file")
         assert times_us == {tuple(sites): 40_000, tuple(sites[::-1]): 42_000}
+
+
+@pytest.mark.parametrize("within", [{}, {"intra_region_delay": "3ms"}])
+@pytest.mark.parametrize("diagonal", [{}, {"Rome": "8ms"}])
+def test_the_keys_of_a_scenario_keep_its_delay_within_a_region(diagonal, within):
+    matrix = TABLE | {"Rome": TABLE["Rome"] | diagonal}
+    scenario = Scenario(latency_matrix=matrix, regions=CITIES, **within)
+
+    again = Scenario.from_dict(scenario.to_dict(), where="a copy")
+
+    delay_us = 3_000 if within else 4_000 if diagonal else 1_000
+    assert again == scenario
+    assert delay(again, "client-0", "leader-0") == Constant(delay_us)
