@@ -17,11 +17,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 from math import inf
 
-from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.checks.suite import SAFETY
+from paxos_des.cluster.check_selection import is_final_check, safety_checks
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario, with_protocol
-from paxos_des.search.failures.failure import Failure, checks_for_fix
+from paxos_des.search.failures.failure import NAMED_CHECKS, Failure, checks_for_fix
 from paxos_des.search.failures.searched import (
     BEFORE_VARYING,
     DEFAULT_SEARCH,
@@ -61,7 +62,9 @@ def searches_of(failure: Failure, *, checks_progress: bool) -> Iterator[FuzzConf
     scenario = searched_scenario(failure)
     checks = checks_for_fix(failure)
     if not checks_progress:
-        checks = tuple(check for check in checks if not is_final_check(scenario, check))
+        # With other checks than those of the search, a seed would get another run.
+        kept = safety_checks(scenario) if failure.found.get(NAMED_CHECKS) == SAFETY else ()
+        checks = tuple(one for one in checks if one in kept or not is_final_check(scenario, one))
     if failure.check not in checks:
         checks += (failure.check,)
     strategy = str(failure.found.get("strategy"))
