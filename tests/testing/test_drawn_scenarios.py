@@ -255,6 +255,20 @@ def test_a_correct_protocol_is_safe(protocol):
     how(given(runs(scenarios(protocol=protocol)))(assert_safe))()
 
 
+def test_a_run_with_a_deadline_can_be_the_example_of_an_adversarial_scenario():
+    drawn = []
+
+    @seed(1)
+    @settings(GENERATE, max_examples=8)
+    @given(runs(scenarios(protocol="crashes-on-duplicate-accept"), may_violate="all"))
+    def collect(run):
+        drawn.append(run)
+
+    collect()
+
+    assert any(run.verdict == "violated" for run in drawn)
+
+
 COMMON = ["ignores-accepted-values", "ignores-reported-votes"]
 """The mutants that CI tries. None of them may be missed."""
 
