@@ -9,7 +9,7 @@ Each delay is one that the scenario could have drawn, so a failure is an ordinar
 """
 
 from functools import lru_cache, partial
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from msgspec.structs import replace
 
@@ -114,7 +114,10 @@ class LateMessages(Runs):
         self.types: dict[str, bool] = {}  # see `LateDelays`
 
     def start_round(self) -> None:
-        self.types.clear()
+        self.types = {}
+
+    def continue_round(self, earlier: Self) -> None:
+        self.types = earlier.types
 
     def attempt(self, seed: int) -> Attempt:
         random, variants = Random(seed, "late-messages"), self._variants

@@ -4,6 +4,8 @@ They add no permanent fault, so a run that misses the deadline is a violation, e
 recovers later. Their faults are random or aimed, as far as `variation` allows under a deadline.
 """
 
+from typing import Self
+
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.search.fuzzing.strategies.mix import OPENING
 from paxos_des.search.fuzzing.strategies.runs import Runs, Setup
@@ -20,6 +22,9 @@ class OwnDeadline(Runs):
 
     def skip(self, seeds: int) -> None:
         self._search.skip(seeds)
+
+    def continue_round(self, earlier: Self) -> None:
+        self._search.continue_round(earlier._search)
 
     def is_due(self, _seed: int, place: int) -> bool:
         return place <= OPENING

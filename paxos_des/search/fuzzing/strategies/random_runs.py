@@ -5,6 +5,8 @@ that need three competing ballots. Such controlled scheduling is disabled if the
 fault script (which `pct` ignores instead), and by timed faults in the default search.
 """
 
+from typing import Self
+
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.scheduled_run import limit_requests, run_scheduled
 from paxos_des.scenario.scenario import Scenario
@@ -45,6 +47,10 @@ class RandomRuns(Runs):
 
     def skip(self, seeds: int) -> None:
         self._runs = self._branching.runs = seeds // SEEDS_PER_RANDOM_RUN
+
+    def continue_round(self, earlier: Self) -> None:
+        self._runs, theirs = earlier._runs, earlier._branching
+        self._branching.runs, self._branching.routes = theirs.runs, theirs.routes
 
     def attempt(self, seed: int) -> Attempt:
         if self._scheduled is None:

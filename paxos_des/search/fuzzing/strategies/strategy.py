@@ -2,7 +2,7 @@
 
 # ruff: noqa: ARG004 - a default does not need all that an override may need
 
-from typing import ClassVar, Literal
+from typing import ClassVar, Literal, Self
 
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.scenario.scenario import Scenario
@@ -33,6 +33,11 @@ class Strategy:
     def skip(self, seeds: int) -> None:
         """Begin a new round with the kinds of run that would follow this many seeds. Short rounds
         would otherwise consist mostly of the easy runs with which a search starts.
+        """
+
+    def continue_round(self, earlier: Self) -> None:
+        """Take over a round from the strategy of another variant of the scenario. A round begins
+        with one run of every kind, so a variant with a round of its own would get little else.
         """
 
     @staticmethod
