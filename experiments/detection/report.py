@@ -1,5 +1,6 @@
 """The benchmark's tables, in Markdown."""
 
+import platform
 from collections import defaultdict
 from collections.abc import Iterator
 from math import inf
@@ -15,6 +16,11 @@ BLOCK = 32
 Results = dict[str, dict[str, list[Result]]]
 """By bug and by variant of the search. Ratios are relative to the first variant."""
 Row = dict[str, object]
+
+
+def heading(seconds: int) -> str:
+    machine = f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}"
+    return f"# Results\n\n{machine}. Up to {seconds} CPU-s per search; 95% intervals."
 
 
 def table(rows: list[Row]) -> str:

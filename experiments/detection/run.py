@@ -3,7 +3,6 @@
 python -m experiments.detection.run hard --beside 19f6274b
 """
 
-import platform
 import sys
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Iterable, Iterator
@@ -18,7 +17,7 @@ from msgspec.structs import replace
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.detection.bugs import BUGS, Bug, bugs_named
 from experiments.detection.kinds import parts
-from experiments.detection.report import Results, report
+from experiments.detection.report import Results, heading, report
 from experiments.detection.search import SEEDS_APART, Job, config_of
 from experiments.detection.versions import ROOT, checkout_of, result_name, search_with
 from paxos_des import InputError
@@ -138,10 +137,8 @@ def run(asked: Namespace, appendix: Callable[[Results], Iterable[str]] = lambda 
     for name, searches in results.items():
         if any(one.fails_twin for one in chain(*searches.values())):
             alarms.append(f"**The correct twin fails: {name}.**")
-    machine = f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}"
-    heading = f"# Results\n\n{machine}. Up to {asked.seconds} CPU-s per search; 95% intervals."
     tables = report(results, [variant.name for variant in variants])
-    text = "\n\n".join([heading, *tables, *appendix(results), *alarms]) + "\n"
+    text = "\n\n".join([heading(asked.seconds), *tables, *appendix(results), *alarms]) + "\n"
     sys.stdout.write(text)
     if asked.out:
         (asked.out / "results.md").write_text(text, encoding="utf-8")

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 import tarfile
+from collections.abc import Iterable
 from hashlib import sha256
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -17,6 +18,8 @@ from paxos_des import InputError
 from paxos_des.scenario.user_code import hashes_of
 
 ROOT = Path(__file__).resolve().parents[2]
+BAD_INPUT = 2
+"""The exit code with which `paxos-des` rejects its arguments."""
 _CHILD = """
 import gc, sys, msgspec
 gc.set_threshold(50_000)  # as on the command line
@@ -50,25 +53,41 @@ def checkout_of(version: str) -> Path:
     return checkout
 
 
+def package_files(checkout: Path) -> list[Path]:
+    return [*checkout.glob("paxos_des/**/*.py"), *checkout.glob("paxos_des/**/*.toml")]
+
+
+def hashed_name(description: str, files: Iterable[Path]) -> str:
+    """Return a file name that changes with a description, the files' contents and Python."""
+    code = b"".join(map(Path.read_bytes, sorted(files)))
+    return sha256(f"{sys.version} {description}".encode() + code).hexdigest()[:16]
+
+
+def save_last_line(arguments: list[str], file: Path, **variables: str) -> None:
+    """Run Python with extra environment variables, and save the last line that it prints."""
+    command = [sys.executable, *arguments]
+    # Otherwise, a fresh checkout would pay for compiling its modules in every search.
+    settings = os.environ | {"PYTHONDONTWRITEBYTECODE": ""} | variables
+    done = subprocess.run(command, env=settings, capture_output=True, check=False)  # noqa: S603 - this Python
+    if done.returncode == BAD_INPUT:
+        raise InputError(done.stderr.decode().strip())
+    assert done.returncode == 0, f"{arguments}\n{done.stderr.decode()}"
+    file.with_suffix(".partial").write_bytes(done.stdout.splitlines()[-1])
+    file.with_suffix(".partial").replace(file)
+
+
 def result_name(checkout: Path, job: Job) -> str:
     """Return a file name that changes with the job and with the code that it runs."""
-    files = [*checkout.glob("paxos_des/**/*.py"), *checkout.glob("paxos_des/**/*.toml")]
+    files = package_files(checkout)
     scenario = config_of(job).scenario
     if scenario.has_user_code:
         files += filter(Path.is_file, map(Path, hashes_of(scenario.protocol)))
-    code = b"".join(map(Path.read_bytes, sorted(files)))
-    return sha256(f"{sys.version} {job} {scenario.to_dict()}".encode() + code).hexdigest()[:16]
+    return hashed_name(f"{job} {scenario.to_dict()}", files)
 
 
 def search_with(checkout: Path, job: Job, file: Path) -> Result:
     """Run a job and save its result in a file, unless that file exists."""
     if not file.exists():
         arguments = str(checkout), str(ROOT), msgspec.json.encode(job).decode()
-        command = [sys.executable, "-W", "ignore", "-c", _CHILD, *arguments]
-        # Otherwise, a fresh checkout would pay for compiling its modules in every search.
-        settings = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}
-        done = subprocess.run(command, env=settings, capture_output=True, check=False)  # noqa: S603 - this Python
-        assert done.returncode == 0, f"{checkout}: {job}\n{done.stderr.decode()}"
-        file.with_suffix(".partial").write_bytes(done.stdout.splitlines()[-1])
-        file.with_suffix(".partial").replace(file)
+        save_last_line(["-W", "ignore", "-c", _CHILD, *arguments], file)
     return msgspec.json.decode(file.read_bytes(), type=Result)
