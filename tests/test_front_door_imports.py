@@ -18,6 +18,7 @@ EXCEPTIONS = {
     "experiments/detection/search.py",
     "experiments/detection/versions.py",
     "experiments/planted/guilty.py",
+    "experiments/race/search.py",
     "experiments/shrinking/run.py",
     "experiments/strategies/run.py",
 }
