@@ -466,7 +466,7 @@ class Ids(Node):
 
 @pytest.mark.parametrize("duplicate", [0, 0.5])
 def test_many_concurrent_requests_are_tried_in_the_order_of_their_answers(duplicate, monkeypatch):
-    monkeypatch.delattr("paxos_des.checks.linearizability.checker.check_linearizability")
+    monkeypatch.delattr("paxos_des.checks.linearizability.checker.check_objects")
     keys = {"clients": 3, "requests": 60, "max_in_flight": "all", "delay": "uniform 1ms 50ms"}
     run = simulate(Scenario(protocol=Ids, nodes=1, duplicate=duplicate, **keys), seed=1)
 
