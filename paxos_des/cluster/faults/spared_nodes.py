@@ -21,7 +21,8 @@ def spared_nodes(scenario: Scenario, nemesis: NemesisConfig) -> frozenset[tuple[
     if nemesis.ends != "own":
         return frozenset()
     spared: set[tuple[FaultKind, NodeId]] = set()
-    outages = [Fault(0, rule.fault, (rule.node,)) for rule in scenario.random_failures]
+    rules = scenario.random_failures
+    outages = [Fault(0, rule.fault, (name,)) for rule in rules for name in rule.names]
     for fault in (*scenario.faults, *outages):
         if fault.kind == "clock-rate":
             spared.update(("clock-rate", name) for name in possible_targets(scenario, fault))

@@ -6,6 +6,7 @@ milder one, and at most as late as any worse one.
 
 import sys
 from functools import cache
+from itertools import permutations
 from math import sqrt
 from typing import NamedTuple
 
@@ -114,8 +115,12 @@ class OutageFindings:
 
     def _describe(self, situation: Situation, involved: int) -> str:
         chain, (units, *_, state) = self._chain, situation
-        places = (place for place in chain.places_of(involved) if units >> place & 1)
-        down = list(dict.fromkeys(chain.units[place].name for place in places))
+        places = [place for place in chain.places_of(involved) if units >> place & 1]
+        # A rack or node adds nothing to the outage of the zone around it.
+        masks = {chain.unit_faults[place] for place in places}
+        inner = {one for one, other in permutations(masks, 2) if not one & ~other}
+        outer = (place for place in places if chain.unit_faults[place] not in inner)
+        down = list(dict.fromkeys(chain.units[place].name for place in outer))
         text = f"{join_names(down) if down else 'no node'} down"
         if stale := chain.nodes_of(state.stale & involved):
             return f"{text}, after {join_names(stale)} missed requests"
