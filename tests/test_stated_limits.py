@@ -61,6 +61,7 @@ def enforced_limits():
         "downtime per year": [
             *constants("sweep.long_run.assumptions", "NODES_MAX", "RATE_MAX"),
             *constants("sweep.long_run.outage_listing", "EVENTS_MAX"),
+            *constants("sweep.long_run.loaded_trial", "LOADED_EVENTS"),
         ],
         "failure file": [
             *constants("support.file_formats", "BYTES_MAX"),

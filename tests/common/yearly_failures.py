@@ -2,16 +2,31 @@
 
 from math import comb
 
+import pytest
+
 from paxos_des import Node, Scenario
 from paxos_des.sweep import summarize, sweep
+from paxos_des.sweep.long_run import loaded_trial
 
 YEAR_S = 365 * 86_400
 DOWN = 48 / (8760 + 48)
 """The share of time for which a machine is down."""
 
 
+@pytest.fixture(autouse=True)
+def short_loaded_trials(monkeypatch):
+    """In a file that imports this fixture, each sweep saves a second or two for each group."""
+    monkeypatch.setattr(loaded_trial, "LOADED_EVENTS", 2_000)
+
+
 def entry(node="node-*", up="exponential 8760h", down="exponential 48h", **others):
     return {"node": node, "time_to_failure": up, "time_to_repair": down, **others}
+
+
+def together(*names, **others):
+    rule = entry(together=list(names), **others)
+    del rule["node"]
+    return rule
 
 
 def yearly(protocol, *entries, **keys):

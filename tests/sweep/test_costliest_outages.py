@@ -9,7 +9,17 @@ from math import prod
 import numpy as np
 import pytest
 from shell import in_process
-from yearly_failures import DOWN, YEAR_S, Majority, at_least_down, entry, seconds, swept, yearly
+from yearly_failures import (
+    DOWN,
+    YEAR_S,
+    Majority,
+    at_least_down,
+    entry,
+    seconds,
+    short_loaded_trials,  # noqa: F401 - a fixture
+    swept,
+    yearly,
+)
 
 from paxos_des.sweep import load_table, summarize, sweep
 from paxos_des.sweep.long_run import outage_listing, staged_run

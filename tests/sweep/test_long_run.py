@@ -6,7 +6,17 @@ from math import isinf
 
 import pytest
 from shell import in_process
-from yearly_failures import DOWN, YEAR_S, Majority, at_least_down, entry, seconds, swept, yearly
+from yearly_failures import (
+    DOWN,
+    YEAR_S,
+    Majority,
+    at_least_down,
+    entry,
+    seconds,
+    short_loaded_trials,  # noqa: F401 - a fixture
+    swept,
+    yearly,
+)
 
 from paxos_des import Node, VoteCast
 from paxos_des.sweep import compare, load_table, rerun, summarize, sweep

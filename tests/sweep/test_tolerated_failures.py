@@ -1,7 +1,17 @@
 """A failure that a cluster tolerates at first may still stop it minutes later."""
 
 import pytest
-from yearly_failures import DOWN, YEAR_S, Majority, at_least_down, entry, seconds, swept, yearly
+from yearly_failures import (
+    DOWN,
+    YEAR_S,
+    Majority,
+    at_least_down,
+    entry,
+    seconds,
+    short_loaded_trials,  # noqa: F401 - a fixture
+    swept,
+    yearly,
+)
 
 from paxos_des import Node
 from paxos_des.sweep.long_run import outage_listing

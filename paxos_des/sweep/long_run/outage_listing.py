@@ -1,6 +1,8 @@
 """Lists the lasting outages of a point, in falling order of the time that they could cost.
 
-1. A survey tries each single fault, and shows how long the cluster takes to react.
+1. A survey tries each single fault, and shows how long the cluster takes to react. A tolerated
+   fault of each group then lasts for long under the user's load. Its losses also count in every
+   other state with that fault, because a light load would not repeat them.
 2. Other states get a *quick* trial each, which is chosen to settle many states at once. A *patient*
    trial confirms the first stall of each kind, and any surprising one that would cost much.
 3. The costliest stall of each kind is repeated *slowly*. If that changes a result, the cluster
@@ -13,7 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import accumulate
+from itertools import accumulate, starmap
 from statistics import fmean
 
 import msgspec
@@ -24,10 +26,12 @@ from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.sweep.long_run.assumptions import may_lose_by_chance, requests_per_second
 from paxos_des.sweep.long_run.chain import Flow, OutageChain, OutageWalk, State
 from paxos_des.sweep.long_run.columns import YEAR_US
+from paxos_des.sweep.long_run.loaded_trial import hold_under_load
 from paxos_des.sweep.long_run.outage_findings import Outage, OutageFindings
 from paxos_des.sweep.long_run.service_watch import (
     CALM_US,
     STALL_FACTOR,
+    STREAK,
     TIMER_MAX_US,
     TimerLengths,
     Watched,
@@ -54,6 +58,9 @@ MERGED_MAX = 300  # a trial tries to cover this many of the costliest unknown st
 WAITS_US = (0, *(CALM_US * 4**power for power in range(6)), LONGEST_US)
 """The times after each failure that are tried, until a cluster reacts as in a slow trial."""
 WAIT_MARGIN = 1.5  # the first time that was enough may have been so only just
+CHANCE_FACTOR, CHANCE_SHARE = 1.5, 0.05  # how far a share of late requests may exceed the survey's
+SPARED_MAX = 0.1  # a loss counts in full if it begins within this share of an outage
+LOSES_LATE = "with {} down, only requests after the first {:,} are late, and outages may end sooner"
 TOO_SLOW = "the cluster reacts to a failure after the runs have stopped watching (raise horizon)"
 NEVER_RECOVERED = "after an outage of {}, requests stayed late with all nodes back"
 UNFINISHED = "no events were left to keep a node down for long (raise horizon to allow more)"
@@ -71,6 +78,8 @@ class OutageListing(msgspec.Struct):
     timers: TimerLengths = TimerLengths(0, 0)  # of a healthy cluster
     patience_us: float = PATIENT_US
     delay_us: float = 0  # for losses that begin only some time after a failure or repair
+    held_us: int | None = None  # see `HELD`
+    held_requests: int | None = None
     has_background: bool = False  # whether requests may be late while all nodes are up
     is_hasty: bool = False  # whether some reaction was too slow to await
     doubt: str | None = None  # why the upper bound is open
@@ -105,6 +114,9 @@ class _Lister:
         self._repeated: set[object] = set()  # and a slow one
         self._tolerated: dict[object, State] = {}  # a single fault of each kind that serves
         self._held: set[object] = set()  # the kinds of fault that a slow trial has kept for long
+        self._loaded: set[object] = set()  # and a trial under the user's load
+        self._losses: dict[int, Watched] = {}  # what those trials have found, by fault
+        self._lasting_doubt: str | None = None  # from those trials, so no new start removes it
         self._wait_us = self._reaction_us = self._timer_us = 0.0  # the longest of each so far
         self._other_share = 0.0  # roughly the time that is lost besides the outages
         self._is_noisy = False  # whether requests may be late although the cluster serves
@@ -126,19 +138,79 @@ class _Lister:
         is_lossy = may_lose_by_chance(staging.scenario, staging.deadline_us)
         listing.problem, listing.timers = None, healthy.timers
         self._is_noisy = listing.has_background = is_lossy or healthy.lasting > 0
+        try:
+            self._hold_each_kind(seen)
+        except _NoResultError:
+            self._lasting_doubt = UNFINISHED
+            raise
+        finally:
+            self._note_survey(seen)
+        return not healthy.serves or self._repeat_slowly(self._new_stalls(one for one, _ in seen))
+
+    def _note_survey(self, seen: Seen) -> None:
+        listing, staging = self._listing, self._staging
         self._tolerated = {}
         for state, watched in sorted(seen, key=lambda pair: pair[0].has_lost_leader):
-            if state.down and watched.serves:
+            if state.down and self._with_losses(state, watched).serves:
                 self._tolerated.setdefault(self._kind_of_fault(state.down), state)
         for state, watched in seen:
-            self._note(state, watched)
+            self._note(state, self._with_losses(state, watched))
             if self._is_noisy and watched.late < watched.requests * PARTIAL_TOLERANCE:
                 continue  # its last late request may be chance
             self._allow_for(watched.reaction_us)
             if watched.first_late_us > CALM_US + staging.deadline_us:
                 listing.delay_us = max(listing.delay_us, watched.reaction_us)
         self._other_share += max(self._chain.failure_rates) * self._reaction_us
-        return not healthy.serves or self._repeat_slowly(self._new_stalls(one for one, _ in seen))
+        for fault, loss in self._losses.items():
+            if State.of(fault) not in self._attempted:  # the survey has met it only as the leader's
+                self._attempted.add(State.of(fault))
+                self._note(State.of(fault), loss)
+
+    def _hold_each_kind(self, seen: Seen) -> None:
+        """Hold a tolerated fault of each kind under the user's load, and all if it does harm."""
+        listing, by_kind = self._listing, defaultdict[object, Seen](list)
+        reaction_us = max((watched.reaction_us for _, watched in seen), default=0)
+        pace = WatchPace(max(QUICK_US, STALL_FACTOR * reaction_us), listing.timers, self._wait_us)
+        # Take the last that served: the survey began with the leader, which is costly to move.
+        for state, watched in sorted(seen, key=lambda pair: pair[1].serves)[::-1]:
+            if state.down:
+                by_kind[self._kind_of_fault(state.down)].append((state, watched))
+        for kind, [(first, surveyed), *others] in by_kind.items():
+            if kind in self._loaded or not surveyed.serves:
+                continue
+            self._loaded.add(kind)
+            if self._hold(first.down, surveyed, pace, max(listing.patience_us, pace.patience_us)):
+                for state, watched in others:
+                    self._hold(state.down, watched if watched.serves else surveyed, pace, None)
+
+    def _hold(
+        self, fault: int, surveyed: Watched, pace: WatchPace, patience_us: float | None
+    ) -> bool:
+        """Give a fault a trial under the user's load. Return whether it found a lasting loss."""
+        listing, chance = self._listing, 0.0
+        if self._is_noisy or surveyed.lasting:
+            # Only a stall exceeds a share that is close to 1.
+            chance = min(CHANCE_FACTOR * surveyed.lasting + CHANCE_SHARE, 1 - CHANCE_SHARE)
+        hold = partial(hold_under_load, fault=fault, pace=pace, may_lead=self._candidates)
+        outage = self._run(self._staging, partial(hold, chance=chance, patience_us=patience_us))
+        if not (outage.requests or outage.loss):
+            return False
+        if outage.loss is None:
+            listing.delay_us = max(listing.delay_us, outage.passing_us)
+            listing.held_us = min(listing.held_us or outage.length_us, outage.length_us)
+            listing.held_requests = min(listing.held_requests or outage.requests, outage.requests)
+            return False
+        self._losses[fault], (node,) = outage.loss, self._chain.nodes_of(fault)
+        if not outage.has_recovered:
+            self._lasting_doubt = NEVER_RECOVERED.format(node)
+        elif self._chain.early_share(fault, outage.length_us) > SPARED_MAX:
+            self._lasting_doubt = self._lasting_doubt or LOSES_LATE.format(node, outage.requests)
+        return True
+
+    def _with_losses(self, state: State, watched: Watched) -> Watched:
+        """Return the result of a trial, or a worse one that a fault had under the user's load."""
+        losses = (loss for fault, loss in self._losses.items() if fault & state.down)
+        return max([watched, *losses], key=lambda one: one.lasting)
 
     def list_rest(self) -> bool:
         """Try the other states that matter. Return whether the results stand."""
@@ -155,6 +227,7 @@ class _Lister:
         listing, chain = self._listing, self._chain
         if listing.problem:
             return listing
+        listing.doubt = listing.doubt or self._lasting_doubt
         if any(self._never_held()):
             listing.doubt = listing.doubt or UNFINISHED
         flow = self._flow()
@@ -253,7 +326,7 @@ class _Lister:
         seen = self._run(light, partial(direct, is_slow=is_slow))
         if seen[-1][1].serves and not (is_slow or self._findings.serves(State.of(state.failed))):
             self._resumes_us.append(seen[-1][1].late * 1e6 / requests_per_second(light.scenario))
-        return seen
+        return [(one, self._with_losses(one, watched)) for one, watched in seen]
 
     def _note(self, state: State, watched: Watched) -> None:
         listing = self._listing
@@ -280,6 +353,8 @@ class _Lister:
         for state in states:
             quorum = min((place for place, _ in self._chain.shortfall(state.down)), default=None)
             kind = quorum, state.failed.bit_count() == 1
+            if any(fault & state.down and not loss.serves for fault, loss in self._losses.items()):
+                continue  # a light load would not repeat its stall
             if state.down and kind not in self._repeated and not self._findings.serves(state):
                 self._repeated.add(kind)
                 yield state
@@ -293,14 +368,27 @@ class _Lister:
         for state in () if listing.is_hasty else states:
             pace = WatchPace(listing.patience_us, listing.timers, self._wait_us, SLOW_STREAK)
             trial = self._trial(state, pace, is_slow=True)
+            is_partial = self._is_noisy or any(0 < one.lasting < 1 for _, one in trial)
+            if is_partial and any(starmap(self._contradicts, trial)):
+                # If only some requests are late, a few in a row may all be late by chance.
+                thorough = pace._replace(patience_us=max(pace.patience_us, SLOW_US), streak=STREAK)
+                trial = self._trial(state, thorough, is_slow=True)
             first, _ = trial[0]
             # A fault that has stalled at once says nothing about those that are tolerated.
             if first.failed.bit_count() == 1 and (findings.serves(first) or findings.serves(state)):
                 self._held.add(self._kind_of_fault(first.failed))
             for seen, watched in trial:
-                if findings.is_known(seen) and findings.serves(seen) != watched.serves:
+                if self._contradicts(seen, watched):
                     return not self._allow_more_time(seen, watched)
         return True
+
+    def _contradicts(self, state: State, slow: Watched) -> bool:
+        """Return whether only one of two results is a stall. If most requests are late in the
+        other, chance can explain that.
+        """
+        late, _, is_known = self._findings.lateness(state)
+        is_far = abs(late - slow.lasting) > PARTIAL_TOLERANCE
+        return is_known and (late < 1) != slow.serves and is_far
 
     def _allow_more_time(self, state: State, slow: Watched) -> bool:
         """Find the time that the cluster needs to react as in a slow trial, if there is one."""
