@@ -68,6 +68,13 @@ class NamesAborts(ShedsLoad):
     """Correct. It has the model that the warning about `ShedsLoad` offers."""
 
     def model(state, operation, result):
+        yield state if result == "aborted" else (state or 0) + 1
+
+
+class NamesAbortsInRegister(ShedsLoad):
+    """Correct. In its model, each put replaces the state, and so hides a lost first write."""
+
+    def model(state, operation, result):
         yield state if result == "aborted" else operation
 
 
