@@ -8,7 +8,7 @@ hide its bug at those times, so the protocol is measured again:
 - Other strategies, sweeps, `run` and `explore` scale nothing, so their scenario stays as it is.
 
 If `fuzz` did not find the failure, its search is the plain runs of that scenario. After a
-sweep or `run`, they also play its timed faults more slowly.
+sweep or `run`, they also play its timed faults and its nemesis more slowly.
 """
 
 import re
@@ -75,19 +75,36 @@ def searches_of(failure: Failure, *, checks_progress: bool) -> Iterator[FuzzConf
         yield FuzzConfig(scenario=scenario, strategy=strategy, checks=checks)
     elif (scale := noted_scale(failure)) is not None:
         scenario = at_scale(scenario._draft(_applied_scale=scale))
-    elif _has_script_to_slow(failure, scenario):
-        nemesis = None if LASTS in failure.found else scenario.nemesis
-        longest_us = inf if nemesis is None else nemesis.lasts_us[1]
+    elif _may_be_slowed(failure, scenario) and _has_timed_faults(scenario):
+        longest_us = longest_fault_us(failure, scenario)
         yield FuzzConfig(
             scenario=scenario, strategy=PLAIN, checks=checks, longest_fault_us=longest_us
         )
     yield FuzzConfig(scenario=scenario, strategy=PLAIN, checks=checks)
 
 
-def _has_script_to_slow(failure: Failure, scenario: Scenario) -> bool:
-    """Return whether a sweep or `run` has found a safety violation with timed faults."""
-    if failure.found.get("strategy", "sweep") != "sweep" or is_final_check(scenario, failure.check):
-        return False
+def has_only_nemesis_to_slow(failure: Failure) -> bool:
+    """Return whether a slower search follows the plain one. It takes no seeds from the plain one,
+    because each seed of a nemesis has other faults.
+    """
+    scenario = searched_scenario(failure)
+    has_only_nemesis = scenario.nemesis is not None and not _has_timed_faults(scenario)
+    return has_only_nemesis and _may_be_slowed(failure, scenario)
+
+
+def longest_fault_us(failure: Failure, scenario: Scenario) -> float:
+    """Return the upper end of `nemesis.lasts` if the user has set it, and otherwise infinity."""
+    nemesis = None if LASTS in failure.found else scenario.nemesis
+    return inf if nemesis is None else nemesis.lasts_us[1]
+
+
+def _may_be_slowed(failure: Failure, scenario: Scenario) -> bool:
+    """Return whether a sweep or `run` has found a safety violation."""
+    is_of_one_run = failure.found.get("strategy", "sweep") == "sweep"
+    return is_of_one_run and not is_final_check(scenario, failure.check)
+
+
+def _has_timed_faults(scenario: Scenario) -> bool:
     return bool(scenario.faults or (scenario.has_timed_failures and scenario.may_fail_nodes))
 
 

@@ -1,4 +1,4 @@
-"""A longer timeout is no fix for a failure of a sweep or `run` with timed faults."""
+"""A longer timeout is no fix for a failure of a sweep or `run` with timed faults or a nemesis."""
 
 from pathlib import Path
 
@@ -9,6 +9,7 @@ from paxos_des import Scenario, simulate
 from paxos_des.search import replay_failure
 from paxos_des.search.fixes import search_again, verdict
 from paxos_des.search.fixes.ordered_runs import InOrder
+from paxos_des.search.fuzzing.worker import Worker
 from paxos_des.sweep import sweep
 
 pytestmark = [
@@ -39,8 +40,11 @@ class Member(Node):
 '''
 CUT = {"at": "200ms", "cut": ["node-0", "node-1"]}
 PAUSE = {"at": "200ms", "pause": "node-0"}
+HOLD = {"at": "200ms", "hold-timers": "node-0"}
 FOR_A_TIME = {"duration": "300ms"}
 NEMESIS = {"kinds": ["slow"], "from": "1ms", "until": "2ms", "ends": "own"}
+SHORT = {"lasts": ["1ms", "300ms"]}
+PAUSES = {"kinds": ["pause"], "until": "800ms", "every": "400ms"}
 
 
 @pytest.fixture(autouse=True)
@@ -68,8 +72,6 @@ def scenario(**keys):
         ({"faults": [CUT, {"at": "500ms", "heal": "all"}]}, 2.0, "violated"),
         ({"faults": [CUT | FOR_A_TIME], "nemesis": NEMESIS}, 2.0, "violated"),
         ({"faults": [CUT | FOR_A_TIME], "nemesis": NEMESIS | {"lasts": ["1ms", "1s"]}}, 1.2, "ok"),
-        ({"faults": [PAUSE | FOR_A_TIME]}, 0.5, "ok"),
-        ({"faults": [PAUSE, {"at": "500ms", "resume": "node-0"}]}, 0.5, "ok"),
         ({"failed_nodes": 1, "failed_at": "200ms", "failed_for": "300ms"}, 2.0, "violated"),
     ],
 )
@@ -80,9 +82,55 @@ def test_the_faults_of_a_run_are_played_more_slowly(keys, timeout, expected):
     assert replay_failure("bug.json").verdict == expected
 
 
-def test_the_faults_of_a_sweep_are_played_more_slowly():
-    cut = scenario(faults=[CUT | FOR_A_TIME], nemesis=NEMESIS, warm_start="off", fault_jitter="0s")
-    sweep({"drop": [0]}, cut, replications=1, diagnose=False, out="out", ignore="all")
+@pytest.mark.parametrize(
+    ("keys", "timeout", "expected"),
+    [
+        ({"faults": [PAUSE | FOR_A_TIME]}, 0.5, "violated"),
+        ({"faults": [PAUSE | FOR_A_TIME]}, 2.6, "ok"),
+        ({"faults": [PAUSE, {"at": "500ms", "resume": "node-0"}]}, 0.5, "violated"),
+        ({"faults": [PAUSE | FOR_A_TIME], "nemesis": NEMESIS | SHORT}, 0.5, "ok"),
+        ({"faults": [HOLD | FOR_A_TIME]}, 0.5, "ok"),
+    ],
+)
+def test_pauses_grow_but_held_timers_do_not(keys, timeout, expected):
+    simulate(scenario(**keys)).save("bug.json")
+    write(timeout)
+
+    assert replay_failure("bug.json").verdict == expected
+
+
+@pytest.mark.parametrize("fault", [CUT, PAUSE])
+def test_the_faults_of_a_sweep_are_played_more_slowly(fault):
+    keys = {"nemesis": NEMESIS, "warm_start": "off", "fault_jitter": "0s"}
+    faulty = scenario(faults=[fault | FOR_A_TIME], **keys)
+    sweep({"drop": [0]}, faulty, replications=1, diagnose=False, out="out", ignore="all")
     write(2.0)
 
     assert replay_failure(next(Path("out/failures").iterdir())).verdict == "violated"
+
+
+def first_failure(faulty):
+    runs = (simulate(faulty, seed=seed, ignore="all") for seed in range(100))
+    return next(run for run in runs if run.verdict == "violated")
+
+
+@pytest.mark.parametrize(("lasts", "expected"), [({}, "violated"), (SHORT, "ok")])
+def test_the_faults_of_a_nemesis_grow_unless_their_length_is_set(lasts, expected, monkeypatch):
+    monkeypatch.setattr(search_again, "SEEDS_MIN", 24)
+    first_failure(scenario(nemesis=PAUSES | lasts)).save("bug.json")
+    write(1.0)
+
+    assert replay_failure("bug.json").verdict == expected
+
+
+def test_a_slower_nemesis_takes_no_seed_from_the_plain_search(monkeypatch):
+    faulty = scenario(nemesis=PAUSES | {"kinds": ["pause", "clock-rate"]})
+    first_failure(faulty).save("bug.json")
+    write(60.0)
+    tried, real = [], Worker._flags
+    monkeypatch.setattr(Worker, "_flags", lambda *given: tried.append(given[1]) or real(*given))
+
+    assert replay_failure("bug.json").verdict == "ok"
+    nemeses = [attempt.scenario.nemesis for attempt in tried]
+    assert nemeses[:5] == 5 * [faulty.nemesis]
+    assert [one.without for one in nemeses[5:]] == 3 * [("clock-rate",)]

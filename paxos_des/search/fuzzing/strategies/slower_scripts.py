@@ -1,4 +1,4 @@
-"""Plays a scenario's timed faults more slowly, so that a longer timeout does not pass as a fix.
+"""Plays timed faults and the nemesis more slowly, so that a longer timeout does not pass as a fix.
 
 Starts and lengths grow together, so the faults keep their order. So do the gaps between requests,
 or the clients would finish before the first fault.
@@ -19,7 +19,7 @@ from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
 
 FACTORS = (2, 4, 8)
-_KEEP_THEIR_LENGTH = ("pause", "hold-timers", "clock-rate")
+_KEEP_THEIR_LENGTH = ("hold-timers", "clock-rate")
 """A correct protocol with leases may rely on a bound for these."""
 _TIMES = (
     "horizon_us", "failed_at_us", "fault_jitter_us", "think_min_us", "think_max_us",
@@ -58,6 +58,11 @@ def _slower(scenario: Scenario, factor: int, longest_us: float) -> Scenario:
         keys["arrival_rate"] = scenario.arrival_rate / factor
     if (nemesis := scenario.nemesis) is not None:  # its end would heal the timed faults
         times = {key: factor * getattr(nemesis, key) for key in ("from_us", "every_us", "until_us")}
+        if longest_us == inf:
+            times["lasts_us"] = tuple(factor * length_us for length_us in nemesis.lasts_us)
+            # All its faults share that range, so it skips those that must keep their length.
+            skipped = (kind for kind in nemesis.may_draw if kind in _KEEP_THEIR_LENGTH)
+            nemesis = replace(nemesis, without=(*nemesis.without, *skipped))
         keys["nemesis"] = replace(nemesis, **times)
     return scenario.derive(**keys)
 
