@@ -1,6 +1,7 @@
 """An acknowledged write that no node learns violates `lost-write`."""
 
 import json
+import re
 import warnings
 from dataclasses import replace
 from random import Random
@@ -234,6 +235,32 @@ def test_a_log_without_requests_is_not_checked():
 
     assert run.ok
     assert run.verdicts["lost-write"] == "not checked"
+
+
+@pytest.mark.usefixtures("no_fresh_process")
+@pytest.mark.parametrize(("form", "is_said"), [("bytes", True), ("operation", False)])
+def test_run_says_if_the_log_holds_no_requests(form, is_said):
+    keys = ("nodes=1", "clients=1", "requests=3", "max_in_flight=1", "nemesis=none")
+    settings = (f"--set={one}" for one in (*keys, "params.which=-1", f"params.form={form}"))
+
+    code, printed, _ = in_process("run", "--protocol", scenario(Rewrites).protocol, *settings)
+
+    assert code == 0
+    assert bool(re.search("^not checked +lost-write", printed, re.MULTILINE)) == is_said
+
+
+@pytest.mark.extras
+def test_a_sweep_says_where_the_log_holds_no_requests(snapshot):
+    keys = ("nodes=1", "clients=1", "max_in_flight=1", "horizon=3s", "params.which=-1")
+    options = "--vary", "params.form=operation,bytes", "--replications", "1", "--jobs", "1"
+
+    code, printed, _ = in_process(
+        "sweep", "--protocol", scenario(Rewrites).protocol, *(f"--set={one}" for one in keys),
+        *options, "--no-diagnose", "--json",
+    )  # fmt: skip
+
+    assert code == 0
+    assert [one for one in json.loads(printed)["warnings"] if "lost-write" in one] == snapshot
 
 
 @pytest.mark.parametrize(
