@@ -54,21 +54,25 @@ class TracedOperation:
         return it
 
 
-def narrower_histories(
+def likely_histories(
     history: Sequence[TracedOperation], log: LogOrder
 ) -> Iterator[list[ClientOperation]]:
-    """Yield different histories, beginning with those that are quickest to search."""
-    tried: list[list[ClientOperation]] = []
-    for with_lost in (True, False):
-        answered = [one.until_answered(with_lost=with_lost) for one in history]
-        pairs = zip(answered, history, strict=True)
-        certain = [it for it in answered if it.completed is not None]
-        likely = [it for it, one in pairs if it.completed is not None or not one.is_refused]
-        for narrower in (log.narrow(answered), *[certain, likely] * with_lost, answered):
-            if narrower is not None and _intervals(narrower) not in map(_intervals, tried):
-                tried.append(narrower)
-                yield narrower
+    """Yield histories in which each reply completes its request, the narrowest one first."""
+    answered = [one.until_answered(with_lost=True) for one in history]
+    if logged := log.narrow(answered):
+        yield logged
+    yield (certain := [it for it in answered if it.completed is not None])
+    pairs = zip(answered, history, strict=True)
+    unrefused = [it for it, one in pairs if it.completed is not None or not one.is_refused]
+    if len(unrefused) > len(certain):
+        yield unrefused
 
 
-def _intervals(history: Sequence[ClientOperation]) -> list[tuple[int, int | None]]:
-    return [(it.invoked, it.completed) for it in history]
+def cautious_histories(
+    history: Sequence[TracedOperation], log: LogOrder
+) -> Iterator[list[ClientOperation]]:
+    """Yield histories that trust only the replies that clients have received."""
+    answered = [one.until_answered(with_lost=False) for one in history]
+    if logged := log.narrow(answered):
+        yield logged
+    yield answered
