@@ -58,13 +58,19 @@ def searched(protocol, keys):
     return as_fuzzed(Unnamed(protocol, keys).scenario(), DEFAULT, is_named=False)[0]
 
 
+LONG_PAUSES = ("long pauses", "liveness after pauses")
 NEED_OTHER_VALUES = {
     (Echo, "requests"): {"long lags"},
+    (Echo, "nemesis"): {"long lags", *LONG_PAUSES},
+    (Echo, "nemesis.lasts"): {"long lags", *LONG_PAUSES},
+    (Echo, "nemesis.from"): {"long lags"},
+    (Echo, "nemesis.until"): {"long lags"},
     (VARIANT, "requests"): {"deposed leaders", "catch-ups"},
     (VARIANT, "first_contact"): {"deposed leaders", "catch-ups"},
     (VARIANT, "disk_faults"): {"split writes", "lagging splits"},
 }
-"""These kinds need the values of `own`, which are not the defaults of Paxos, or more requests."""
+"""These kinds need the values of `own`, which are not the defaults of Paxos, more requests, or
+longer faults. A user who sets a limit may rely on it, whatever its value."""
 
 
 @pytest.mark.parametrize("protocol", OFF_SWITCHES)

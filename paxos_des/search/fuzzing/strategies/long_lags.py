@@ -2,8 +2,9 @@
 
 As many nodes as the protocol can spare miss several hundred requests. They then return, and as many
 of the others as possible are cut off instead. A few requests later, those return and the rest are
-cut off, so that by then a node that has lagged must lead. The partitions wait for numbers of
-replies, because nobody knows how fast the protocol is.
+cut off, so that by then a node that has lagged must lead. At that moment, the laggards restart, and
+have to replay their long logs. The faults wait for numbers of replies, because nobody knows how
+fast the protocol is.
 
 One seed in 256 is a long lag, with 315 requests, unless the user's `operations` function fails for
 large request numbers.
@@ -11,12 +12,11 @@ large request numbers.
 
 import dataclasses
 
-from msgspec.structs import replace
-
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import spared_together
+from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
-from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol.expected_reports import may_recover
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.triggers import Trigger
 from paxos_des.search.drawing.request_operations import has_endless_operations
@@ -24,7 +24,7 @@ from paxos_des.search.fuzzing.strategies.calm_ending import without_weather
 from paxos_des.search.fuzzing.strategies.laggards import may_lag
 from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns, lasting_scenario
 from paxos_des.search.fuzzing.strategies.runs import Runs, Setup, without_deadline
-from paxos_des.search.fuzzing.variation import CalmVariants, with_fitting
+from paxos_des.search.fuzzing.variation import CalmVariants, step_kinds, with_fitting
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Random
 
@@ -32,7 +32,8 @@ MISSED_REQUESTS = 270
 """Limits of 100, 128, 200, 250 and 256 entries are common."""
 STAGE_REQUESTS = 15
 """The replies in each later stage, and for those requests that are pending at the start of one."""
-HURRY = 4
+CAUGHT_UP = 1 + MISSED_REQUESTS + STAGE_REQUESTS
+HURRY = 3
 """The horizon allows for this many replies in each request timeout. A stall lasts until then."""
 SEEDS_PER_LONG_RUN = 256
 """A long run has about as many events as ten others, so these runs get about 4 % of the events."""
@@ -41,10 +42,8 @@ SEEDS_PER_LONG_RUN = 256
 def may_run_long(scenario: Scenario) -> bool:
     """Return whether the user has left the length of a run, and of its faults, to the search."""
     has_clients = scenario.requests and scenario.definition.client_habits.gets_answers
-    nemesis, usual = scenario.nemesis, Scenario.named(ProtocolDefinition.preset).nemesis
-    for key in ("from_us", "until_us", "lasts_us"):
-        if scenario.sets_nemesis(key) and getattr(nemesis, key, None) != getattr(usual, key):
-            return False
+    if any(map(scenario.sets_nemesis, ("from", "until", "lasts"))):
+        return False
     is_free = "requests" not in scenario.given_keys and not scenario.faults
     return bool(has_clients) and is_free and has_endless_operations(scenario)
 
@@ -62,22 +61,36 @@ def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
     if lasting.client_retries == "off" and "given_up" not in lasting.given_keys:
         keys["given_up"] = "replaced"
     long_run = with_fitting(without_nemesis(lasting), keys)
-    # A partition lasts for as long as the cluster stalls, so it must be allowed to be permanent.
-    may_isolate = lasting.nemesis is not None and "isolated" in (lasting.nemesis.leaves or ())
-    if not (may_isolate and may_lag(lasting)) or lasting.may_fail_nodes:
+    nemesis, order = lasting.nemesis, Random(seed, "long lag").shuffled(lasting.roles.servers)
+    if nemesis is None or lasting.may_fail_nodes or lasting.has_outages:
         return long_run
-    return with_fitting(long_run, {"faults": _partitions(long_run, Random(seed, "long lag"))})
+    # A partition lasts for as long as the cluster stalls, so it must be allowed to be permanent.
+    if "isolated" in (nemesis.leaves or ()) and may_lag(lasting):
+        long_run = with_fitting(long_run, {"faults": _partitions(long_run, order)})
+    # A node that recovers from its peers has no log to replay, and would need those that are away.
+    if "crash" in step_kinds(lasting) and not may_recover(lasting.definition):
+        restarts = _restarts(long_run, order, nemesis.lasts_us[0])
+        long_run = with_fitting(long_run, {"faults": (*long_run.faults, *restarts)})
+    return long_run
 
 
-def _partitions(lasting: Scenario, random: Random) -> tuple[Fault, ...]:
-    reply = Trigger(sends="Reply")
+def _reply(lasting: Scenario, nth: int) -> Trigger:
     if lasting.arrivals == "closed" and not lasting.think_max_us:
         # Several nodes may reply to one request, but only the first reply makes a client ask again.
-        reply = Trigger("client-*", "Reply", sends="Request")
-    missed, stage = replace(reply, nth=MISSED_REQUESTS), replace(reply, nth=STAGE_REQUESTS)
-    lagged = replace(reply, nth=1 + MISSED_REQUESTS)
-    caught_up = replace(reply, nth=1 + MISSED_REQUESTS + STAGE_REQUESTS)
-    present, faults = random.shuffled(lasting.roles.servers), []
+        return Trigger("client-*", "Reply", sends="Request", nth=nth)
+    return Trigger(sends="Reply", nth=nth)
+
+
+def _restarts(lasting: Scenario, order: list[NodeId], down_us: int) -> list[Fault]:
+    """Restart the laggards; or if the protocol can spare none, one node, as a nemesis would."""
+    laggards, caught_up = spared_together(lasting, order) or order[:1], _reply(lasting, CAUGHT_UP)
+    return [Fault(0, "crash", (name,), down_us, after=caught_up) for name in laggards]
+
+
+def _partitions(lasting: Scenario, present: list[NodeId]) -> tuple[Fault, ...]:
+    counts = 1, MISSED_REQUESTS, STAGE_REQUESTS, 1 + MISSED_REQUESTS, CAUGHT_UP
+    reply, missed, stage, lagged, caught_up = (_reply(lasting, nth) for nth in counts)
+    faults = []
     # The first one waits for a reply, because a cluster may need all its nodes in order to start.
     for after, until in ((reply, missed), (lagged, stage), (caught_up, None)):
         if absent := spared_together(lasting, present):

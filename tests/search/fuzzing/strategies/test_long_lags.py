@@ -60,6 +60,33 @@ class Unanimous(Forming):
             self.reply(request)
 
 
+class ReplaysOnePage(Node):
+    """Logs each request, but reads only 64 entries after a restart."""
+
+    cluster_sizes = (1,)
+    page = 64
+
+    def on_start(self):
+        self.log = self.storage.log("log")
+        self.count = len(self.log[: self.page])
+
+    def on_request(self, request):
+        self.log.append(request.number)
+        self.count += 1
+        assert self.count == len(self.log)
+        self.reply(request)
+
+
+class ReplaysAll(ReplaysOnePage):
+    page = None
+
+
+class Recovers(Echo):
+    def on_restart(self):
+        self.begins_recovery()
+        self.ends_recovery()
+
+
 class FromTable(Echo):
     @staticmethod
     def operations(_random, _client, number):
@@ -109,6 +136,43 @@ def test_a_node_that_has_lagged_sends_the_last_reply(retries):
     assert repliers[-1] == laggard
 
 
+@pytest.mark.parametrize(
+    ("protocol", "keys", "is_found"),
+    [
+        (ReplaysOnePage, {}, True),
+        (ReplaysOnePage, {"nemesis.kinds": ["pause"]}, False),
+        (ReplaysAll, {}, False),
+    ],
+    ids=["bug", "no crashes", "twin"],
+)
+def test_a_long_log_is_replayed(protocol, keys, is_found):
+    report = fuzz(protocol=protocol, seeds=LONG_SEED, shrink=False, **keys)
+
+    assert (report.kinds, bool(report.violated)) == ({"long lags": 1}, is_found)
+
+
+@pytest.mark.parametrize(("protocol", "restarts"), [(Echo, True), (Recovers, False)])
+def test_the_laggards_restart_unless_they_recover_from_their_peers(protocol, restarts):
+    lasting = lasting_scenario(Unnamed(protocol, {"nodes": 5}).scenario())
+
+    faults = with_long_lag(lasting, seed=0).faults
+
+    crashed = sorted(one.nodes[0] for one in faults if one.kind == "crash")
+    assert crashed == (list(faults[0].groups[0]) if restarts else [])
+
+
+def test_a_limit_on_faults_counts_even_at_its_default_value():
+    class ReadsClock(Echo):
+        def on_start(self):
+            self.started = self.now
+
+    limit = {"nemesis.lasts": ["1ms", "500ms"]}
+
+    free, limited = (planned_kinds(Unnamed(ReadsClock, keys).scenario()) for keys in ({}, limit))
+
+    assert set(free) - set(limited) == {"long lags", "long pauses", "liveness after pauses"}
+
+
 def test_a_limit_of_a_hundred_slots_misses_the_deadline(tmp_path):
     buggy, _ = starter_and("last_hundred", tmp_path)
     scenario = with_long_lag(lasting_scenario(Unnamed(buggy["protocol"], {}).scenario()), seed=0)
@@ -149,7 +213,9 @@ def test_long_runs_get_at_most_a_tenth_of_the_events(monkeypatch):
         {},
         {"requests": 30},
         {"nemesis.from": "1s"},
+        {"nemesis.until": "6s"},
         {"nemesis.lasts": ["1ms", "600ms"]},
+        {"nemesis.lasts": ["1ms", "500ms"]},
     ],
     ids=str,
 )
