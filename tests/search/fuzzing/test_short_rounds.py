@@ -11,7 +11,10 @@ from paxos_des.cluster.attempt import Attempt
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
-from paxos_des.search.fuzzing.strategies.kinds import KINDS
+from paxos_des.search.fuzzing.strategies.kinds import KINDS, REST_WEIGHT
+from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns
+from paxos_des.search.fuzzing.strategies.long_lags import LongLags
+from paxos_des.search.fuzzing.strategies.long_pauses import LivenessAfterPauses, LongPauses
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 
@@ -27,6 +30,23 @@ class Gossip(Node):
 
     def on_message(self, _, message):
         self.learned(message, message)
+
+
+class Indifferent(Gossip):
+    params = {"unused": 0}  # noqa: RUF012 - a declaration
+    param_choices = {"unused": [1, 2]}  # noqa: RUF012 - likewise
+
+
+class Unmarked(Gossip):
+    """A run that continues from a mark has the size of the run that reached it."""
+
+    def reached(self, _name):
+        pass
+
+
+class ReadsClock(Gossip):
+    def on_start(self):
+        self.started = self.now
 
 
 def worker_of(protocol, **keys):
@@ -104,8 +124,46 @@ def test_short_rounds_give_scripts_their_share_of_the_events(monkeypatch):
     assert events["later"] > events["first"]
 
 
+def test_an_unused_parameter_changes_no_run():
+    plain, varied = (
+        worker_of(protocol, requests=3, horizon="2s").try_seeds(range(64))
+        for protocol in (Gossip, Indifferent)
+    )
+
+    assert (varied.flags["kinds"], varied.events) == (plain.flags["kinds"], plain.events)
+
+
+def test_all_sizes_share_one_run_of_each_light_kind(monkeypatch):
+    monkeypatch.setattr(CoverageGuided, "attempt_kind", lambda _, *args: unsimulated(*args, 900))
+    worker = worker_of(Gossip, liveness_deadline="none")
+    worker.start_round(worker._strategy, 32)  # its first half has four nodes
+
+    kinds = Counter(worker._strategy.attempt(seed).kind for seed in range(32, 64))
+
+    assert kinds["log gaps"] == kinds["slow faults"] == 1
+
+
+def test_short_rounds_give_the_costly_shares_no_more_than_their_weights(monkeypatch):
+    costs = {"": 1, "liveness": 2, "long pauses": 6, "liveness after pauses": 9}
+    for runs, kind in zip(
+        (CoverageGuided, LivenessRuns, LongPauses, LivenessAfterPauses), costs, strict=True
+    ):
+        run = Attempt("ok", None, 0, 1_000 * costs[kind], Scenario(), tuple)
+        method = "liveness_attempt" if runs is LivenessRuns else "attempt"
+        monkeypatch.setattr(runs, method, lambda *_, run=run: run)
+    monkeypatch.setattr(LongLags, "is_due", lambda *_: False)
+    worker = worker_of(ReadsClock, nodes=3)
+
+    events = events_by_kind(worker, worker._strategy)
+
+    weights = {kind: KINDS[kind].weight if kind else REST_WEIGHT for kind in costs}
+    for kind, weight in weights.items():
+        share = weight / sum(weights.values())
+        assert events[kind] / events.total() == pytest.approx(share, abs=0.025), kind
+
+
 def test_the_other_sizes_get_a_run_at_once_and_then_a_fifth_of_the_seeds():
-    sizes = worker_of(Gossip, requests=1, nemesis="none").try_seeds(range(160)).flags["sizes"]
+    sizes = worker_of(Unmarked, requests=1, nemesis="none").try_seeds(range(160)).flags["sizes"]
 
     for size in "45":
         assert sizes[f"node {size}"].index("1") < 12
