@@ -128,6 +128,7 @@ class Judge:
     def _watch(self, seen: int, states: tuple[int, ...]) -> int:
         probes = list(map(self._probe, states))
         self._roster.runtimes = {probe.name: probe.runtime for probe in probes}
+        self._roster.running = None
         self._roster.invariants = deepcopy(self._seen[seen])
         self._roster.check_invariants(probes[0])
         self._local.shared.require_unchanged()
