@@ -3,7 +3,8 @@
 import ast
 from enum import IntEnum
 from functools import lru_cache
-from typing import NamedTuple
+
+import msgspec
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -17,7 +18,7 @@ class Use(IntEnum):
     PASSED_ON = 3
 
 
-class CallSite(NamedTuple):
+class CallSite(msgspec.Struct, frozen=True):
     """A call in the source. `name` is the last name of the callee; None in `table[key]()`."""
 
     line: int

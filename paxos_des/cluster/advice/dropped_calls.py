@@ -183,6 +183,8 @@ def _on_call(code: CodeType, offset: int, callee: Any, _: object) -> object:  # 
     site = _sites[id(code)].get(offset)
     if site is None or site.use is Use.PASSED_ON:
         return sys.monitoring.DISABLE
+    if type(callee) is MethodDescriptorType and site.name in _ambiguous:  # such as `table.get`
+        return None
     while type(callee) is MethodType or type(callee) is partial:
         callee = callee.__func__ if type(callee) is MethodType else callee.func
     called = callee.__code__ if type(callee) is FunctionType else None

@@ -37,7 +37,8 @@ class Bursts:
         if not self._since_us <= now_us < self._since_us + BURST_US:
             self._since_us, self._actions = now_us, 0
         self._actions += 1
-        self.largest = max(self.largest, self._actions)
+        if self._actions > self.largest:  # noqa: PLR1730 - `max` is slower
+            self.largest = self._actions
         return self._actions > BURST_MAX
 
 

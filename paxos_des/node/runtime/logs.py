@@ -19,7 +19,7 @@ def as_slot(value: object) -> AnySlot | None:
     if isinstance(value, tuple):
         parts = tuple([part for one in value if (part := as_slot(one)) is not None])
         return parts if len(parts) == len(value) else None
-    plain = recorded(value) if isinstance(value, int | str) else None  # of an enum, its value
+    plain = recorded(value) if isinstance(value, (int, str)) else None  # of an enum, its value
     return plain if type(plain) in (int, str) else None
 
 
