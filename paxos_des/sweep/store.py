@@ -34,7 +34,7 @@ from paxos_des.sweep.diagnostics import TaskNotes
 from paxos_des.sweep.message_counts import COUNTS, count_columns
 from paxos_des.sweep.metrics import Row
 from paxos_des.sweep.plan import PlanFile
-from paxos_des.sweep.provenance import ATTRIBUTE, provenance_of, scenarios_of
+from paxos_des.sweep.provenance import ATTRIBUTE, readable_provenance, scenarios_of
 
 TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 FIGURE, EARLIER = "service", "earlier"
@@ -185,7 +185,7 @@ def load_table(path: str | Path) -> pd.DataFrame:
     Raises
     ------
     InputError
-        If the file cannot be read, or is not Parquet.
+        If the file cannot be read, is not Parquet, or has the format of a later release.
     """
     where = short_path(Path(path))
     with reject_os_errors(f"{where}: cannot read file"):
@@ -198,7 +198,7 @@ def load_table(path: str | Path) -> pd.DataFrame:
         raise InputError(message) from None
     found = _with_whole_lists(table)
     found.attrs = json.loads((table.schema.metadata or {}).get(_ATTRS, "{}"))
-    warn_of_wrong_numbers(found, scenarios_of(provenance_of(found)), where)
+    warn_of_wrong_numbers(found, scenarios_of(readable_provenance(found, where)), where)
     return found
 
 
