@@ -7,6 +7,7 @@ from itertools import product
 from math import prod
 
 import numpy as np
+import pandas as pd
 import pytest
 from shell import in_process
 from yearly_failures import (
@@ -22,7 +23,7 @@ from yearly_failures import (
 )
 
 from paxos_des.sweep import load_table, summarize, sweep
-from paxos_des.sweep.long_run import outage_listing, staged_run
+from paxos_des.sweep.long_run import chain, outage_listing, staged_run
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 PLAN = """
@@ -163,10 +164,45 @@ def test_an_undeclared_quorum_rule_is_measured():
 def test_the_states_beyond_the_limit_on_events_count_in_the_upper_bound(monkeypatch):
     monkeypatch.setattr(outage_listing, "QUICK_SHARE", 1e-9)
 
-    found = seconds(swept(yearly(Weighted, nodes=4)))
+    table = swept(yearly(Weighted, nodes=4))
 
+    found = seconds(table)
     assert found["downtime_low"] <= weighted_truth_s() <= found["downtime_high"]
     assert found["unseen_stall"] > weighted_truth_s() / 2
+    assert summarize(table)["downtime_unfinished"][0] == outage_listing.OUT_OF_WORK
+
+
+def test_calculations_count_towards_the_limit_on_work(monkeypatch):
+    monkeypatch.setattr(chain, "MOVE_WORK", outage_listing.EVENTS_MAX)
+
+    table = swept(yearly(Weighted, nodes=4), 1)
+
+    assert list(table["downtime_unfinished"]) == [outage_listing.OUT_OF_WORK]
+    assert table["downtime_doubt"].isna().all()
+
+
+class ThreeGroups(Majority):
+    """A quorum is two stores in each of two groups, out of three groups of three."""
+
+    nodes_needed = 1
+    members = tuple(f"store-{number}" for number in range(9))
+
+    def is_quorum(self, nodes, _request):
+        groups = (self.members[first : first + 3] for first in (0, 3, 6))
+        return sum(len(nodes.intersection(group)) >= 2 for group in groups) >= 2
+
+
+@pytest.mark.unbudgeted("fixed bug")
+def test_a_fatal_set_counts_although_it_was_first_tried_as_a_shortcut():
+    keys = {"nodes": {"front": 1, "store": 9}, "clients_ask": "front", "request_timeout": "20s"}
+    stores = entry("store-[0-5]", "exponential 392h", "exponential 8h")
+
+    table = swept(yearly({"front": ThreeGroups, "store": Majority}, stores, **keys), 1)
+
+    group = 3 * 0.02**2 - 2 * 0.02**3
+    truth_s = YEAR_S * group**2
+    assert seconds(table)["downtime"] == pytest.approx(truth_s, rel=0.05)
+    assert table["downtime_unfinished"].isna().all()
 
 
 class AnyNode(Majority):
@@ -280,6 +316,13 @@ def test_pandas_writes_the_outages_of_a_summary_as_json():
     assert json.loads(row["costliest_outages"]) == summary["costliest_outages"][0] != []
 
 
+def test_pandas_can_compare_the_rows_of_a_summary():
+    summary = summarize(swept(yearly(Majority, nodes=1), 1))
+
+    assert len(pd.concat([summary, summary]).drop_duplicates()) == 1
+    assert summary["costliest_outages"][0][0]["cause"] == "node-0 down"
+
+
 def test_an_interrupted_sweep_lists_no_point_again(tmp_path, monkeypatch):
     def interrupt(done, *_):
         if done == 10:  # the first five runs of both points
@@ -329,6 +372,12 @@ def test_the_outages_are_printed_and_exported(command, tmp_path, snapshot):
         )
     total_us = sum(one["downtime_us"] for one in point["costliest_outages"])
     assert total_us == pytest.approx(point["no_quorum_us"])
+
+
+def test_an_unfinished_list_is_printed_with_its_reason(command, monkeypatch, snapshot):
+    monkeypatch.setattr(outage_listing, "QUICK_SHARE", 0)
+
+    assert downtime_tables(command("    pass", "--set=nodes=4", "--csv=summary.csv")[1]) == snapshot
 
 
 def test_an_open_interval_is_printed_without_an_estimate(command, snapshot):

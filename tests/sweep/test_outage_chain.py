@@ -40,6 +40,27 @@ def test_frequent_brief_outages_hide_no_long_one(brief):
     assert unsure_s < 1
 
 
+def test_unreached_time_is_in_doubt_only_as_far_as_it_can_follow_a_stall(monkeypatch):
+    """In the worst case, a stall lasts until all nodes are up."""
+    scenario = yearly("multi-paxos", entry("acceptor-*"), acceptors=7, leaders=3)
+    chain = OutageChain(scenario)
+
+    def serves(state):
+        return not state.down or (state.failed == state.down and not chain.shortfall(state.down))
+
+    def bounds_s():
+        walk = OutageWalk(chain, scenario.leader_names, is_adaptive=False)
+        flow = walk.flow(serves, lambda _: True)
+        lost = sum(time for one, time in flow.sure_shares.items() if not serves(one.state))
+        return lost * YEAR_S, (lost + flow.unsure_share) * YEAR_S
+
+    truth_s, _ = bounds_s()
+    monkeypatch.setattr(chains, "SITUATIONS_MAX", 20)
+
+    low_s, high_s = bounds_s()
+    assert low_s < truth_s < high_s < 2 * truth_s
+
+
 def test_the_time_without_a_quorum_is_exact_if_the_walk_ends_early(monkeypatch):
     monkeypatch.setattr(chains, "SITUATIONS_MAX", 20)
 

@@ -103,6 +103,11 @@ class OutageFindings:
                 outage.sure_share += sure_share
         return list(by_cause.values()), max(missing, 0)
 
+    def margin(self, flow: Flow) -> float:
+        """Return the part of the missing share that is the sampling error of partial stalls."""
+        margins = {state: late.most - late.estimate for _, state, late in reversed(self._tried)}
+        return sum(share * margins.get(one.state, 0) for one, share in flow.sure_shares.items())
+
     def _involved(self, state: State) -> int:
         """Return the faults of the mildest trial that was as late. Others are bystanders."""
         hardships, late, causes = state.hardships, self.lateness(state).estimate, [state.failed]

@@ -15,7 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import accumulate, starmap
+from itertools import accumulate, islice, starmap
 from statistics import fmean
 
 import msgspec
@@ -41,19 +41,22 @@ from paxos_des.sweep.long_run.stage import OutageStage, Staging, Steps
 from paxos_des.sweep.long_run.state_trials import LONGEST_US, Seen, survey, try_state
 
 EVENTS_MAX = 3_000_000  # for one point; a longer horizon raises it
-QUICK_SHARE = 0.4  # of those events, for step 2
+QUICK_SHARE = 0.5  # of those events, for step 2, whose calculations count as events too
 TOLERANCE = 0.05  # the list ends when the rest could add only this share
-PARTIAL_TOLERANCE = 0.3  # partial stalls take longer to measure, and stand for fewer states
+PARTIAL_TOLERANCE = 0.2  # partial stalls take longer to measure, and stand for fewer states
+NOISE_SHARE = 0.3  # where requests are late by chance, smaller differences may be too
 MAJOR_SHARE = (
     0.15  # a stall that would add this share is always confirmed, unless it lacks a quorum
 )
 UNNOTICED_SHARE = 2e6 / YEAR_US  # two seconds a year are always tolerated
+COSTLY_SHARE = 10e6 / YEAR_US  # and up to ten, in proportion to the work that step 2 has used
 IGNORED_SHARE = UNNOTICED_SHARE / 4  # the many rarest states, which are not worth ranking
 QUICK_US, PATIENT_US = 10_000_000, 70_000_000  # the least patience of these trials
 SLOW_US = 300_000_000  # in place of its patience, this sets the load of a slow trial
 TRIAL_LOAD, SURVEY_LOAD = 20, 300  # requests within the patience
 SLOW_STREAK = 4  # its requests are far apart
 NOISY_STREAK = 30  # with fewer requests, a partial stall would often pass for service
+RANKING_SHARE = 0.2  # of the work; ranking one state takes about as long as one event
 MERGED_MAX = 300  # a trial tries to cover this many of the costliest unknown states
 WAITS_US = (0, *(CALM_US * 4**power for power in range(6)), LONGEST_US)
 """The times after each failure that are tried, until a cluster reacts as in a slow trial."""
@@ -64,6 +67,8 @@ LOSES_LATE = "with {} down, only requests after the first {:,} are late, and out
 TOO_SLOW = "the cluster reacts to a failure after the runs have stopped watching (raise horizon)"
 NEVER_RECOVERED = "after an outage of {}, requests stayed late with all nodes back"
 UNFINISHED = "no events were left to keep a node down for long (raise horizon to allow more)"
+OUT_OF_WORK = "it has reached its limit on work (raise horizon to allow more)"
+TOO_MANY_STATES = "failures overlap in more ways than it can follow"
 TOO_MUCH_WORK = "its single failures take too many events (raise horizon to allow more)"
 
 
@@ -73,6 +78,8 @@ class OutageListing(msgspec.Struct):
     outages: list[Outage] = []
     late_alone: dict[int, float] = {}  # the share of late requests while one unit is down
     missing_share: float = 0  # the most time that the outages could still add
+    untried_share: float = 0  # the part of it that no trial has measured
+    why_untried: str = TOO_MANY_STATES
     resume_rate: float = 0  # how often service returns, per µs
     resume_us: float = 0  # what that costs
     timers: TimerLengths = TimerLengths(0, 0)  # of a healthy cluster
@@ -106,10 +113,13 @@ class _Lister:
         self._staging, self._chain = staging, OutageChain(staging.scenario)
         self._listing = OutageListing(patience_us=max(PATIENT_US, staging.scenario.horizon_us))
         self._events, self._events_max = 0, EVENTS_MAX * self._listing.patience_us / PATIENT_US
+        self._work = 0  # the events and calculations since step 2 began
         self._findings = OutageFindings(self._chain)
         self._latest_flow: Flow | None = None  # until a quick trial or a survey changes it
+        self._walk: OutageWalk | None = None
         self._candidates: set[NodeId] = set()  # those that may still turn out to lead
         self._attempted: set[State] = set()
+        self._dead_ends: set[State] = set()  # shortcuts that have stalled, without confirmation
         self._confirmed: set[object] = set()  # the kinds of stall that had a patient trial
         self._repeated: set[object] = set()  # and a slow one
         self._tolerated: dict[object, State] = {}  # a single fault of each kind that serves
@@ -134,6 +144,7 @@ class _Lister:
         self._chain = OutageChain(staging.scenario, voters)
         self._findings, self._candidates = OutageFindings(self._chain), set(candidates)
         self._attempted, self._latest_flow = {state for state, _ in seen}, None
+        self._walk, self._dead_ends = None, set()
         self._other_share = healthy.late / healthy.requests
         is_lossy = may_lose_by_chance(staging.scenario, staging.deadline_us)
         listing.problem, listing.timers = None, healthy.timers
@@ -155,7 +166,7 @@ class _Lister:
                 self._tolerated.setdefault(self._kind_of_fault(state.down), state)
         for state, watched in seen:
             self._note(state, self._with_losses(state, watched))
-            if self._is_noisy and watched.late < watched.requests * PARTIAL_TOLERANCE:
+            if self._is_noisy and watched.late < watched.requests * NOISE_SHARE:
                 continue  # its last late request may be chance
             self._allow_for(watched.reaction_us)
             if watched.first_late_us > CALM_US + staging.deadline_us:
@@ -214,9 +225,10 @@ class _Lister:
 
     def list_rest(self) -> bool:
         """Try the other states that matter. Return whether the results stand."""
-        flow, events_max = self._flow(), self._events + QUICK_SHARE * self._events_max
-        while self._try_unknown(flow, events_max):
-            flow = self._flow()
+        self._work, work_max = 0, QUICK_SHARE * self._events_max
+        while self._try_unknown(self._flow(), work_max):
+            pass
+        flow = self._flow()
         by_share = sorted(flow.shares, key=lambda situation: -flow.shares[situation])
         stalls = self._new_stalls(one.state for one in by_share)
         return self._other_share >= 1 or (
@@ -232,6 +244,7 @@ class _Lister:
             listing.doubt = listing.doubt or UNFINISHED
         flow = self._flow()
         listing.outages, listing.missing_share = self._findings.outages(flow)
+        listing.untried_share = listing.missing_share - self._findings.margin(flow)
         # A second failure may come before the cluster has reacted to the first.
         listing.missing_share += self._wait_us * sum(chain.failure_rates) * (1 - chain.all_up)
         for units, *_, state in flow.shares:
@@ -243,13 +256,16 @@ class _Lister:
 
     def _flow(self) -> Flow:
         if self._latest_flow is None:
-            walk = OutageWalk(self._chain, sorted(self._candidates), is_adaptive=self._wait_us > 0)
-            self._latest_flow = walk.flow(self._findings.serves, self._findings.is_known)
+            candidates = sorted(self._candidates)
+            if self._walk is None or self._walk.candidates != candidates:
+                self._walk = OutageWalk(self._chain, candidates, is_adaptive=self._wait_us > 0)
+            self._latest_flow = self._walk.flow(self._findings.serves, self._findings.is_known)
+            self._work += self._latest_flow.work
         return self._latest_flow
 
-    def _try_unknown(self, flow: Flow, events_max: float) -> bool:
+    def _try_unknown(self, flow: Flow, work_max: float) -> bool:
         """Try states until the others could cost little. Return whether any was tried."""
-        findings, events, shares = self._findings, self._events, defaultdict[State, float](float)
+        findings, shares = self._findings, defaultdict[State, float](float)
         lost, rests = self._other_share, defaultdict[State, float](float)
         for (units, *_, state), share in flow.shares.items():
             stay = self._chain.stay(units)
@@ -259,23 +275,43 @@ class _Lister:
         tolerance = PARTIAL_TOLERANCE if self._is_noisy else TOLERANCE
         states = sorted(filter(self._uncertainty, shares), key=lambda one: rests[one])
         del states[: bisect(list(accumulate(rests[one] for one in states)), IGNORED_SHARE)]
-        while self._events < events_max and not self._listing.is_hasty:
+        has_tried = False
+        while not self._listing.is_hasty:
             stakes = {}
             for state in states:
                 # After an unknown state, the rest of its outage is unknown too.
                 share = shares[state] if findings.is_known(state) else rests[state]
                 stakes[state] = share * self._uncertainty(state)
-            if sum(stakes.values()) <= max(tolerance * lost, UNNOTICED_SHARE):
+            self._work += len(stakes)
+            is_exhausted = self._work >= work_max
+            spent = 1 if is_exhausted else self._work / work_max
+            tolerated = max(tolerance * lost, UNNOTICED_SHARE, spent * COSTLY_SHARE)
+            is_finished = sum(stakes.values()) <= tolerated
+            self._listing.why_untried = TOO_MANY_STATES if is_finished else OUT_OF_WORK
+            if is_finished or is_exhausted:
                 break
-            target, *states = sorted(filter(stakes.get, stakes), key=lambda one: -stakes[one])
-            guess = findings.lateness(target).estimate
-            shortcut = State.of(target.down) if guess == 1 else self._worse(target, states)
-            for state in (shortcut, target):
-                if self._uncertainty(state):
-                    is_major = guess < 1 and shares[target] > MAJOR_SHARE * lost
-                    self._try(state, is_major=is_major, is_worse=guess < 1 and state != target)
-            lost += (findings.lateness(target).estimate - guess) * shares[target]
-        return self._events > events
+            states = sorted(filter(stakes.get, stakes), key=lambda one: -stakes[one])
+            # A long ranking serves for several trials.
+            due = min(self._work + len(states) / RANKING_SHARE, work_max)
+            while self._work < due and not self._listing.is_hasty:
+                unknown = list(islice(filter(self._uncertainty, states), MERGED_MAX + 1))
+                if not unknown:
+                    break
+                target, *others = unknown
+                guess, has_tried = findings.lateness(target).estimate, True
+                self._settle(target, others, is_major=shares[target] > MAJOR_SHARE * lost)
+                lost += (findings.lateness(target).estimate - guess) * shares[target]
+                states = others + states[states.index(unknown[-1]) + 1 :]
+        return has_tried
+
+    def _settle(self, target: State, others: list[State], *, is_major: bool) -> None:
+        """Try a state, unless a shortcut that also stands for others shows the result."""
+        may_serve = self._findings.serves(target)
+        shortcut = self._worse(target, others) if may_serve else State.of(target.down)
+        for state in (shortcut, target):
+            if self._uncertainty(state):
+                is_worse = may_serve and state != target
+                self._try(state, is_major=may_serve and is_major, is_worse=is_worse)
 
     def _uncertainty(self, state: State) -> float:
         """Return how much of the doubt about a state's share of late requests a trial removes."""
@@ -290,12 +326,13 @@ class _Lister:
 
     def _worse(self, state: State, others: list[State]) -> State:
         """Return a state that probably serves, and would then show that many others do."""
-        for other in others[:MERGED_MAX]:
+        for other in others:
             both = State._make(mine | its for mine, its in zip(state, other, strict=True))
-            if both == state or self._findings.lacks_quorum(both):
+            if both == state or both in self._dead_ends or self._findings.lacks_quorum(both):
                 continue
-            # A trial should not be far-fetched, as a restart of a whole group would be.
-            is_likely = all(up for _, up in self._chain.shortfall(both.failed))
+            # A trial should not be far-fetched, as a needless restart of a whole group would be.
+            restarts = (one for one in self._chain.shortfall(both.failed) if not one[1])
+            is_likely = all(one in self._chain.shortfall(state.failed) for one in restarts)
             if is_likely and self._findings.serves(both) and self._uncertainty(both):
                 state = both
         return state
@@ -308,12 +345,14 @@ class _Lister:
         pace = WatchPace(patience_us, listing.timers, self._wait_us)
         if self._is_noisy and findings.serves(state):
             pace = pace._replace(streak=NOISY_STREAK)
-        self._attempted.add(state)
         self._latest_flow = None
         seen, watched = self._trial(state, pace)[-1]
-        if not watched.serves and is_worse:  # it was only meant to save trials
+        is_doubted = not watched.serves and (is_major or kind not in self._confirmed)
+        if is_doubted and is_worse:  # it was only meant to save trials, and may still get its own
+            self._dead_ends.add(state)
             return
-        if not watched.serves and (is_major or kind not in self._confirmed):
+        self._attempted.add(state)
+        if is_doubted:
             self._confirmed.add(kind)
             seen, watched = self._trial(state, pace._replace(patience_us=listing.patience_us))[-1]
         self._note(seen, watched)
@@ -387,7 +426,7 @@ class _Lister:
         other, chance can explain that.
         """
         late, _, is_known = self._findings.lateness(state)
-        is_far = abs(late - slow.lasting) > PARTIAL_TOLERANCE
+        is_far = abs(late - slow.lasting) > NOISE_SHARE
         return is_known and (late < 1) != slow.serves and is_far
 
     def _allow_more_time(self, state: State, slow: Watched) -> bool:
@@ -408,6 +447,7 @@ class _Lister:
     def _run[T](self, staging: Staging, direct: Callable[[OutageStage], Steps[T]]) -> T:
         listing, outcome = self._listing, staging.run(direct, self._events_max - self._events)
         self._events += outcome.events
+        self._work += outcome.events
         listing.diagnostics = listing.diagnostics or outcome.diagnostics
         listing.problem = outcome.violation or listing.problem
         if outcome.violation or (outcome.is_suspect and not listing.suspect_keys):
