@@ -133,4 +133,5 @@ def test_a_slower_nemesis_takes_no_seed_from_the_plain_search(monkeypatch):
     assert replay_failure("bug.json").verdict == "ok"
     nemeses = [attempt.scenario.nemesis for attempt in tried]
     assert nemeses[:5] == 5 * [faulty.nemesis]
-    assert [one.without for one in nemeses[5:]] == 3 * [("clock-rate",)]
+    slower = [(one.without, one.lasts_us[1] // faulty.nemesis.lasts_us[1]) for one in nemeses[5:]]
+    assert slower == [((), 1), (("clock-rate",), 2), ((), 1)]  # drift stays, but never grows

@@ -33,6 +33,11 @@ def may_lag(lasting: Scenario) -> bool:
     return "partition" in step_kinds(lasting) and not lasting.has_outages
 
 
+def may_restart_alone(lasting: Scenario) -> bool:
+    """Return whether nodes may crash, and do not recover their state from their peers."""
+    return "crash" in step_kinds(lasting) and not may_recover(lasting.definition)
+
+
 def with_laggards(lasting: Scenario, seed: int) -> Scenario | None:
     """Return the scenario of a liveness run, if the protocol can spare a node."""
     nemesis, servers, random = lasting.nemesis, lasting.roles.servers, Random(seed, "laggards")
@@ -70,7 +75,7 @@ def with_laggards(lasting: Scenario, seed: int) -> Scenario | None:
 def _may_restart(lasting: Scenario) -> bool:
     """Return whether nodes may crash in quick succession, and need no quorum to recover."""
     is_free = not (lasting.sets_nemesis("every") or lasting.sets_nemesis("until"))
-    return is_free and "crash" in step_kinds(lasting) and not may_recover(lasting.definition)
+    return is_free and may_restart_alone(lasting)
 
 
 def _restarts(lasting: Scenario, nemesis: NemesisConfig, at_us: int) -> Iterator[tuple[int, int]]:

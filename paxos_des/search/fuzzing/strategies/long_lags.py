@@ -16,15 +16,14 @@ from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import spared_together
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
-from paxos_des.scenario.protocol.expected_reports import may_recover
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.triggers import Trigger
 from paxos_des.search.drawing.request_operations import has_endless_operations
 from paxos_des.search.fuzzing.strategies.calm_ending import without_weather
-from paxos_des.search.fuzzing.strategies.laggards import may_lag
+from paxos_des.search.fuzzing.strategies.laggards import may_lag, may_restart_alone
 from paxos_des.search.fuzzing.strategies.lasting_share import LivenessRuns, lasting_scenario
 from paxos_des.search.fuzzing.strategies.runs import Runs, Setup, without_deadline
-from paxos_des.search.fuzzing.variation import CalmVariants, step_kinds, with_fitting
+from paxos_des.search.fuzzing.variation import CalmVariants, limits_nemesis, with_fitting
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Random
 
@@ -42,7 +41,7 @@ SEEDS_PER_LONG_RUN = 256
 def may_run_long(scenario: Scenario) -> bool:
     """Return whether the user has left the length of a run, and of its faults, to the search."""
     has_clients = scenario.requests and scenario.definition.client_habits.gets_answers
-    if any(map(scenario.sets_nemesis, ("from", "until", "lasts"))):
+    if any(limits_nemesis(scenario, key) for key in ("from", "until", "lasts")):
         return False
     is_free = "requests" not in scenario.given_keys and not scenario.faults
     return bool(has_clients) and is_free and has_endless_operations(scenario)
@@ -67,8 +66,7 @@ def with_long_lag(lasting: Scenario, seed: int) -> Scenario:
     # A partition lasts for as long as the cluster stalls, so it must be allowed to be permanent.
     if "isolated" in (nemesis.leaves or ()) and may_lag(lasting):
         long_run = with_fitting(long_run, {"faults": _partitions(long_run, order)})
-    # A node that recovers from its peers has no log to replay, and would need those that are away.
-    if "crash" in step_kinds(lasting) and not may_recover(lasting.definition):
+    if may_restart_alone(lasting):  # its peers may be away
         restarts = _restarts(long_run, order, nemesis.lasts_us[0])
         long_run = with_fitting(long_run, {"faults": (*long_run.faults, *restarts)})
     return long_run

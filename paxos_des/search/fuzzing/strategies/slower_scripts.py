@@ -4,6 +4,7 @@ Starts and lengths grow together, so the faults keep their order. So do the gaps
 or the clients would finish before the first fault.
 """
 
+from collections.abc import Iterator
 from contextlib import suppress
 from math import inf
 from typing import Any
@@ -33,20 +34,20 @@ class SlowerScripts(Strategy):
     """
 
     def __init__(self, scenario: Scenario, checks: tuple[str, ...], longest_us: float) -> None:
-        self._turns = [RandomDelays(scenario, checks)]
+        self._turns = [(RandomDelays(scenario, checks), "")]
         safety = tuple(check for check in checks if not is_final_check(scenario, check))
         for factor in FACTORS:
+            pace = f"with the faults played {factor} times as slowly"
             with suppress(ScenarioError):  # a time would exceed its limit
-                slower = _slower(scenario, factor, longest_us)
-                self._turns.append(RandomDelays(slower, safety))
+                for slower in _slower(scenario, factor, longest_us):
+                    self._turns.append((RandomDelays(slower, safety), pace))
 
     def attempt(self, seed: int) -> Attempt:
-        turn = seed % len(self._turns)
-        pace = f"with the faults played {FACTORS[turn - 1]} times as slowly" if turn else ""
-        return self._turns[turn].attempt(seed).of_kind(pace)
+        runs, pace = self._turns[seed % len(self._turns)]
+        return runs.attempt(seed).of_kind(pace)
 
 
-def _slower(scenario: Scenario, factor: int, longest_us: float) -> Scenario:
+def _slower(scenario: Scenario, factor: int, longest_us: float) -> Iterator[Scenario]:
     keys: dict[str, Any] = {key: factor * getattr(scenario, key) for key in _TIMES}
     keys["liveness_deadline"] = "none"
     keys["faults"] = tuple(
@@ -59,12 +60,13 @@ def _slower(scenario: Scenario, factor: int, longest_us: float) -> Scenario:
     if (nemesis := scenario.nemesis) is not None:  # its end would heal the timed faults
         times = {key: factor * getattr(nemesis, key) for key in ("from_us", "every_us", "until_us")}
         if longest_us == inf:
+            # All its faults share one range, so those that keep their length need their own turn.
+            if skipped := [kind for kind in nemesis.may_draw if kind in _KEEP_THEIR_LENGTH]:
+                yield scenario.derive(nemesis=replace(nemesis, **times), **keys)
             times["lasts_us"] = tuple(factor * length_us for length_us in nemesis.lasts_us)
-            # All its faults share that range, so it skips those that must keep their length.
-            skipped = (kind for kind in nemesis.may_draw if kind in _KEEP_THEIR_LENGTH)
             nemesis = replace(nemesis, without=(*nemesis.without, *skipped))
         keys["nemesis"] = replace(nemesis, **times)
-    return scenario.derive(**keys)
+    yield scenario.derive(**keys)
 
 
 def _slower_fault(fault: Fault, scenario: Scenario, factor: int, longest_us: float) -> Fault:

@@ -5,7 +5,7 @@ from search.fuzzing.strategies import small_bugs
 from search.fuzzing.strategies.starter_features import starter_and
 
 from experiments.raft.raft import Raft
-from paxos_des import Node, simulate
+from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.faults.steps import watch_steps
 from paxos_des.search import fuzz
 from paxos_des.search.fuzzing.default_search import Unnamed, planned_kinds
@@ -170,6 +170,8 @@ def test_a_limit_on_faults_counts_even_at_its_default_value():
 
     free, limited = (planned_kinds(Unnamed(ReadsClock, keys).scenario()) for keys in ({}, limit))
 
+    whole = {"nemesis": Scenario.named("own").nemesis}  # it does not say which keys are meant
+    assert planned_kinds(Unnamed(ReadsClock, whole).scenario()) == free
     assert set(free) - set(limited) == {"long lags", "long pauses", "liveness after pauses"}
 
 
