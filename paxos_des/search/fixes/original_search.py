@@ -22,7 +22,7 @@ from paxos_des.cluster.check_selection import is_final_check, safety_checks
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario, with_protocol
-from paxos_des.search.failures.failure import NAMED_CHECKS, Failure, checks_for_fix
+from paxos_des.search.failures.failure import NAMED_CHECKS, Failure, checks_for_fix, needs_progress
 from paxos_des.search.failures.searched import (
     BEFORE_VARYING,
     DEFAULT_SEARCH,
@@ -34,6 +34,7 @@ from paxos_des.search.failures.searched import (
 from paxos_des.search.failures.similar_runs import as_searched
 from paxos_des.search.fuzzing.default_search import Unnamed, as_fuzzed
 from paxos_des.search.fuzzing.strategies import DEFAULT, STRATEGIES
+from paxos_des.search.fuzzing.strategies.lasting_share import selects_deadline
 from paxos_des.search.fuzzing.worker import FuzzConfig
 from paxos_des.search.time_scale import at_scale
 from paxos_des.support.diagnostics import reporting
@@ -70,7 +71,10 @@ def searches_of(failure: Failure, *, checks_progress: bool) -> Iterator[FuzzConf
     strategy = str(failure.found.get("strategy"))
     if isinstance(failure.found.get(DEFAULT_SEARCH), list):
         today = _started_again(scenario)
-        yield FuzzConfig(scenario=today, strategy=DEFAULT, checks=checks, is_default=True)
+        yield FuzzConfig(
+            scenario=today, strategy=DEFAULT, checks=checks, is_default=True,
+            seeks_stalls=_has_sought_stalls(failure, today),
+        )  # fmt: skip
     elif strategy in STRATEGIES:
         yield FuzzConfig(scenario=scenario, strategy=strategy, checks=checks)
     elif (scale := noted_scale(failure)) is not None:
@@ -81,6 +85,12 @@ def searches_of(failure: Failure, *, checks_progress: bool) -> Iterator[FuzzConf
             scenario=scenario, strategy=PLAIN, checks=checks, longest_fault_us=longest_us
         )
     yield FuzzConfig(scenario=scenario, strategy=PLAIN, checks=checks)
+
+
+def _has_sought_stalls(failure: Failure, scenario: Scenario) -> bool:
+    if isinstance(noted := failure.found.get(NAMED_CHECKS), list):
+        return selects_deadline(scenario, list(map(str, noted)))
+    return needs_progress(failure)
 
 
 def has_only_nemesis_to_slow(failure: Failure) -> bool:

@@ -60,7 +60,7 @@ def _key_of(search: FuzzConfig) -> str | None:
     folders = {Path(file).parent for file in files if file}
     environment = {name: one for name, one in os.environ.items() if name != "PYTEST_CURRENT_TEST"}
     parts = (
-        (search.strategy, search.is_default, search.checks),
+        (search.strategy, search.is_default, search.checks, search.seeks_stalls),
         (search.first_seed, search.longest_fault_us),
         (scenario.to_full_dict(), sorted(scenario.given_keys)),
         (code.digest, packages, _data_in(folders, scenario.protocol)),

@@ -8,6 +8,7 @@ import pytest
 from paxos_des import Node
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.check_selection import checks_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
@@ -49,10 +50,11 @@ class ReadsClock(Gossip):
         self.started = self.now
 
 
-def worker_of(protocol, **keys):
+def worker_of(protocol, checks=CHECKS, **keys):
     scenario = Unnamed(protocol, keys).scenario()
+    checks = checks or checks_of(scenario)
     return Worker(
-        FuzzConfig(scenario=scenario, strategy="coverage-guided", checks=CHECKS, is_default=True)
+        FuzzConfig(scenario=scenario, strategy="coverage-guided", checks=checks, is_default=True)
     )
 
 
@@ -143,7 +145,8 @@ def test_all_sizes_share_one_run_of_each_light_kind(monkeypatch):
     assert kinds["log gaps"] == kinds["slow faults"] == 1
 
 
-def test_short_rounds_give_the_costly_shares_no_more_than_their_weights(monkeypatch):
+@pytest.mark.parametrize("checks", [None, ("agreement",)], ids=["default", "no deadline"])
+def test_short_rounds_give_the_costly_shares_no_more_than_their_weights(monkeypatch, checks):
     costs = {"": 1, "liveness": 2, "long pauses": 6, "liveness after pauses": 9}
     for runs, kind in zip(
         (CoverageGuided, LivenessRuns, LongPauses, LivenessAfterPauses), costs, strict=True
@@ -152,11 +155,13 @@ def test_short_rounds_give_the_costly_shares_no_more_than_their_weights(monkeypa
         method = "liveness_attempt" if runs is LivenessRuns else "attempt"
         monkeypatch.setattr(runs, method, lambda *_, run=run: run)
     monkeypatch.setattr(LongLags, "is_due", lambda *_: False)
-    worker = worker_of(ReadsClock, nodes=3)
+    worker = worker_of(ReadsClock, checks, nodes=3)
 
     events = events_by_kind(worker, worker._strategy)
 
     weights = {kind: KINDS[kind].weight if kind else REST_WEIGHT for kind in costs}
+    if checks:
+        weights |= {"liveness": 5, "liveness after pauses": 2}
     for kind, weight in weights.items():
         share = weight / sum(weights.values())
         assert events[kind] / events.total() == pytest.approx(share, abs=0.025), kind
