@@ -50,6 +50,13 @@ class PausesOnce(Bounded):
         return excess >= 60
 
 
+class PausesLong(Bounded):
+    """Its stall uses up the trial's events, and its backlog then delays a few more requests."""
+
+    def accepts(self, _number, excess):
+        return excess >= 100 and not 115 <= excess < 118
+
+
 class PausesOften(Bounded):
     def accepts(self, _number, excess):
         return excess % 200 >= 20
@@ -117,6 +124,16 @@ class TestWithShortTrials:
 
         assert found["stalled"] == 0
         assert found["downtime"] == pytest.approx(30, rel=0.1)
+
+    @pytest.mark.parametrize("events", [4_000, 12_000], ids=["during the stall", "after it"])
+    def test_a_stall_that_ends_does_not_last_if_the_events_are_spent(self, events, monkeypatch):
+        monkeypatch.setattr(loaded_trial, "LOADED_EVENTS", 4_000)
+        monkeypatch.setattr(loaded_trial, "LONG_EVENTS", events)
+
+        found = seconds(swept(bounded(PausesLong), 1))
+
+        assert found["stalled"] == 0
+        assert found["downtime"] == pytest.approx(51, rel=0.2)
 
     def test_a_stall_that_most_outages_do_not_reach_opens_the_interval(self):
         found = seconds(swept(bounded(Bounded, entry("node-1", "720h", "exponential 120s"))))

@@ -4,7 +4,8 @@ The other trials have a light load, which outlasts timers but not counters.
 """
 
 from collections.abc import Sequence
-from itertools import pairwise
+from itertools import dropwhile, pairwise
+from math import inf
 from statistics import fmean
 from typing import NamedTuple
 
@@ -27,6 +28,7 @@ from paxos_des.sweep.long_run.state_trials import (
 )
 
 LOADED_EVENTS = 100_000  # the node stays down for this many
+DRAIN_US = 10_000_000  # after a stall, its backlog may delay requests for this long
 
 
 class LongOutage(NamedTuple):
@@ -71,7 +73,7 @@ def hold_under_load(
     onset = _onset(flags, max(chance, last.lasting / 2))
     if onset is None or (chance and last.lasting <= chance):
         return tolerated
-    flags, onset = flags[onset:], failover + onset
+    flags, onset = _after_first_burst(flags[onset:]), failover + onset
     if not (last.lasting or _recurs(flags)):
         last_late_us = max(at_us for at_us, is_late in deadlines if is_late)
         return tolerated._replace(passing_us=last_late_us - began_us)
@@ -90,14 +92,21 @@ def _wait(
 ) -> Steps[None]:
     """Wait until the events are spent, a stall has lasted, or any repair would have come."""
     repair_rate = min(stage.chain.repair_rates[place] for place in stage.chain.places_of(fault))
-    first_event = stage.cluster.trace.events
+    first_event, drained_us = stage.cluster.trace.events, inf
     while (elapsed_us := stage.env.now - stage.changed_us) < REPAIRS / repair_rate:
         events, stalled_us = stage.cluster.trace.events - first_event, _stalled_us(stage)
+        # After the first long stall and its backlog, the count begins again: it may not recur.
+        if stalled_us > pace.patience_us and (drained_us == inf or elapsed_us < drained_us):
+            drained_us = elapsed_us + DRAIN_US
         if patience_us is None:
             is_over = events > LOADED_EVENTS or stalled_us > pace.patience_us
+        elif stalled_us:
+            events_max = LONG_EVENTS if elapsed_us < LONG_US else LOADED_EVENTS
+            is_over = stalled_us >= patience_us and events > events_max
+        elif elapsed_us < drained_us < inf:
+            first_event, is_over = stage.cluster.trace.events, False
         else:
-            may_resume = stalled_us and (stalled_us < patience_us or elapsed_us < LONG_US)
-            is_over = events > (LONG_EVENTS if may_resume else LOADED_EVENTS)
+            is_over = events > LOADED_EVENTS
         if is_over:
             return
         yield stage.env.timeout(STEP_US)
@@ -121,6 +130,11 @@ def _onset(flags: Sequence[bool], chance: float) -> int | None:
         if excess > most:
             onset, most = place, excess
     return onset
+
+
+def _after_first_burst(flags: list[bool]) -> list[bool]:
+    """Omit the first late requests, because a stall that has ended does not go on."""
+    return list(dropwhile(bool, flags)) or flags
 
 
 def _recurs(flags: Sequence[bool]) -> bool:

@@ -26,7 +26,7 @@ from paxos_des.support.diagnostics import Diagnostic
 from paxos_des.sweep.long_run.assumptions import may_lose_by_chance, requests_per_second
 from paxos_des.sweep.long_run.chain import Flow, OutageChain, OutageWalk, State
 from paxos_des.sweep.long_run.columns import YEAR_US
-from paxos_des.sweep.long_run.loaded_trial import hold_under_load
+from paxos_des.sweep.long_run.loaded_trial import LOADED_EVENTS, hold_under_load
 from paxos_des.sweep.long_run.outage_findings import Outage, OutageFindings
 from paxos_des.sweep.long_run.service_watch import (
     CALM_US,
@@ -203,11 +203,14 @@ class _Lister:
             # Only a stall exceeds a share that is close to 1.
             chance = min(CHANCE_FACTOR * surveyed.lasting + CHANCE_SHARE, 1 - CHANCE_SHARE)
         hold = partial(hold_under_load, fault=fault, pace=pace, may_lead=self._candidates)
+        events = self._events
         outage = self._run(self._staging, partial(hold, chance=chance, patience_us=patience_us))
+        self._events = max(events, self._events - LOADED_EVENTS)  # the other trials need theirs
         if not (outage.requests or outage.loss):
             return False
         if outage.loss is None:
-            listing.delay_us = max(listing.delay_us, outage.passing_us)
+            # A watch that ended with the last late requests would take them for a lasting share.
+            listing.delay_us = max(listing.delay_us, WAIT_MARGIN * outage.passing_us)
             listing.held_us = min(listing.held_us or outage.length_us, outage.length_us)
             listing.held_requests = min(listing.held_requests or outage.requests, outage.requests)
             return False
