@@ -11,6 +11,7 @@ from types import FunctionType
 from paxos_des.cluster.advice.unused_functions import FirstCalls
 from paxos_des.names import is_of_package
 from paxos_des.node.values.copies import IS_CONSTANT
+from paxos_des.node.values.limits import CONSTANT_SIZE
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules
 
@@ -35,8 +36,9 @@ class UnsentTypes(FirstCalls):
         if is_of_package(kind):
             return False
         constructor = self._constructors[kind]
-        # `IS_CONSTANT` has met each type that was stored, or was a part of a message.
-        return kind in IS_CONSTANT or bool(constructor and constructor not in self.uncalled)
+        # These tables have met each type that was stored, or was a part of a message.
+        is_met = kind in IS_CONSTANT or kind in CONSTANT_SIZE
+        return is_met or bool(constructor and constructor not in self.uncalled)
 
 
 def _message_types(scenario: Scenario) -> list[type]:

@@ -66,7 +66,7 @@ def search(protocol, scenario=None, seeds=100, **options):
     [(DropsIdleVotes, None), (DropsVotesOnTimer, None), (DeletesBeforeVoting, "own")],
 )
 def test_a_variant_gets_long_pauses_and_split_writes(variant, scenario):
-    report = search(variant, scenario)
+    report = search(variant, scenario, seeds=150)
 
     assert report.verdict == "violated"
     assert [bug.failure.check for bug in report.bugs] == ["durability"]

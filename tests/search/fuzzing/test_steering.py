@@ -185,7 +185,7 @@ def test_a_failure_shrinks_to_the_chance_that_it_needs_and_passes_with_its_fix()
 
 @pytest.mark.usefixtures("few_similar_runs")
 def test_a_stall_names_its_chance_and_its_fix_may_rely_on_another_one():
-    seeds, deadline = range(90), {"liveness_deadline": "3s", "horizon": "60s"}
+    seeds, deadline = range(100), {"liveness_deadline": "3s", "horizon": "60s"}
     (bug,) = fuzz(small(RestsForEver, **deadline), seeds, max_failures=1).bugs
 
     (says,) = bug.failure.words().overrides

@@ -52,7 +52,8 @@ def test_an_unfilled_gap_is_stuck_in_a_script_that_the_fix_passes(shape):
     for number in range(8):
         search.start_round()
         search.skip(32)
-        if (attempt := search.attempt(number)).is_stuck:
+        attempts = (search.attempt(number) for _ in range(32))
+        if (attempt := next(one for one in attempts if one.kind == "liveness")).is_stuck:
             break
 
     assert simulate(attempt.scenario, seed=number).verdicts["liveness"] == "violated"

@@ -148,7 +148,7 @@ def test_the_failure_shrinks_and_replays(tmp_path):
     "keys",
     [
         {"horizon": "20s"},
-        {"nemesis.from": "0s", "nemesis.until": "6s", "nemesis.lasts": ["1ms", "500ms"]},
+        {"nemesis.from": "0s", "nemesis.until": "6s"},
         {"time_scale": 1, "liveness_deadline": "10s"},
     ],
     ids=str,
@@ -158,7 +158,12 @@ def test_harmless_keys_keep_the_pauses(keys):
 
 
 @pytest.mark.parametrize(
-    ("key", "value"), [("nemesis.lasts", ["1ms", "400ms"]), ("nemesis.kinds", ["crash"])]
+    ("key", "value"),
+    [
+        ("nemesis.lasts", ["1ms", "400ms"]),
+        ("nemesis.lasts", ["1ms", "500ms"]),
+        ("nemesis.kinds", ["crash"]),
+    ],
 )
 def test_a_key_that_rules_out_the_pauses_is_named(key, value):
     report = fuzz(protocol=Numbers, seeds=20, **FIND, **{key: value})
