@@ -75,6 +75,7 @@ class SizesAndParams(Strategy):
         make: Callable[[Scenario], Shares],
     ) -> None:
         self._scenario, self._other_sizes, self._make = usual, other_sizes, make
+        self._has_choices = bool(param_choices(usual.definition.kinds.values(), usual.params))
         self._variant = lru_cache(1)(partial(with_other_params, usual))
         self._usual = _Sizes([usual, *other_sizes(usual)], make)
         self._by_params: dict[Params, _Sizes] = {}
@@ -118,7 +119,7 @@ class SizesAndParams(Strategy):
 
     def _sizes_of(self, seed: int) -> _Sizes:
         number, is_varied = divmod(seed // PARAMS_TURN, 2)
-        if not is_varied or self._seeds_in_round <= 2 * OPENING:
+        if not (self._has_choices and is_varied) or self._seeds_in_round <= 2 * OPENING:
             return self._usual
         variant = self._variant(number)
         if variant is self._scenario:
