@@ -147,7 +147,7 @@ def test_all_sizes_share_one_run_of_each_light_kind(monkeypatch):
 
 @pytest.mark.parametrize("checks", [None, ("agreement",)], ids=["default", "no deadline"])
 def test_short_rounds_give_the_costly_shares_no_more_than_their_weights(monkeypatch, checks):
-    costs = {"": 1, "liveness": 2, "long pauses": 6, "liveness after pauses": 9}
+    costs = {"": 1, "liveness": 2, "long pauses": 4, "liveness after pauses": 6}
     for runs, kind in zip(
         (CoverageGuided, LivenessRuns, LongPauses, LivenessAfterPauses), costs, strict=True
     ):
